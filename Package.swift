@@ -49,7 +49,8 @@ let imports: KeyValuePairs = [
 let tests: KeyValuePairs = [
     "Base": "", "Telemetry": "", "Raft": "RaftTrace", "Storage": "Reactor StorageTesting", "Transport": "",
     "Reactor": "",
-    "Messages": "TestMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages", "Cluster": "", "Engine": "",
+    "Messages": "TestMessages TemporalMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages",
+    "Cluster": "", "Engine": "",
     "Runtime": "Engine",
     "Workflows": "Reactor", "Features": "StorageTesting", "Legacy": "Features StorageTesting", "Raftoral": "",
     "Testing": "subscription",

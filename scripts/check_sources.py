@@ -121,7 +121,7 @@ class Sources:
             for outer, name, text, is_public in declarations(code):
                 top = [*outer, name][0].split(".")[0]
                 # The coding of generated messages is public only so that the compiler can specialize it.
-                is_coding = path not in self.written and re.search(r"\bRaw\b|protobufName|decoding|encoded\(", text)
+                is_coding = path not in self.written and re.search(r"\bRaw\b|protobufName|decoding|encoded\(|FieldWriter", text)
                 if is_public and not is_coding and (path.parts[1] in PUBLIC_MODULES or top in exported):
                     lines.add(f"{'.'.join(outer) or name}: {re.sub(r' = Raftoral[A-Za-z.]+$', '', text)}")
         return sorted(lines)

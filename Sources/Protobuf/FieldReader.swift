@@ -90,6 +90,7 @@ public enum FieldReader {
 
     // MARK: - Distinct types of numbers and text
 
+    @inlinable
     public static func identifier<ID: NumericIdentifier>(
         _ field: UInt64, _ name: StaticString
     ) throws(DecodingFailure) -> ID {
@@ -135,6 +136,7 @@ public enum FieldReader {
     }
 
     /// One of a known set of raw values.
+    @inlinable
     public static func code<Code: RawRepresentable>(
         _ field: UInt32, _ name: StaticString
     ) throws(DecodingFailure) -> Code where Code.RawValue: FixedWidthInteger {
@@ -145,6 +147,7 @@ public enum FieldReader {
     }
 
     /// Nil for 0.
+    @inlinable
     public static func codeIfAny<Code: RawRepresentable>(
         _ field: UInt32, _ name: StaticString
     ) throws(DecodingFailure) -> Code? where Code.RawValue: FixedWidthInteger {

@@ -1,200 +1,220 @@
-import RaftoralCProtobuf
 import Glibc
 import RaftoralBase
 
-/// Makes what the structs that protobuf-c packs point to. It all stays in the arena.
-///
-/// Public, because other modules can specialize public functions only. Generic code that looks types up while it runs took a
-/// tenth of a node's time.
-public struct FieldWriter {
-    @usableFromInline let arena: UnsafeMutablePointer<ProtobufArena>
+/// Writes an encoded message from its end to its beginning, so the length of a submessage is known when its header is written.
+/// Callers write the field with the highest number first. The bytes are those that protobuf-c would pack
+/// (docs/internals/decisions/0025-encoding.md). The format: protobuf.dev/programming-guides/encoding.
+public struct FieldWriter: ~Copyable {
+    /// The written part is `start..<end`, and `floor..<start` is free.
+    @usableFromInline var start: UnsafeMutablePointer<UInt8>
+    @usableFromInline var end: UnsafeMutablePointer<UInt8>
+    @usableFromInline var floor: UnsafeMutablePointer<UInt8>
+    private var isOnHeap = false
 
-    @usableFromInline
-    init(arena: UnsafeMutablePointer<ProtobufArena>) { self.arena = arena }
+    /// Swift takes a temporary allocation of up to this size from the stack.
+    private static var stackByteCount: Int { 1 << 10 }
 
-    /// Up to here it takes less time to copy a message than to make an array without contents.
-    private static let copiedByteCountMax = 1 << 10
-
-    /// Encodes `value` in one array of exactly the right size.
-    @inlinable
-    public static func encode<Value: ProtobufMapped>(_ value: Value) -> [UInt8] {
-        let writer = FieldWriter(arena: .take(budget: .max))
-        defer { writer.arena.release() }
-        return writer.packed(writer.present(value))
+    private init(_ floor: UnsafeMutablePointer<UInt8>, byteCount: Int) {
+        self.floor = floor
+        end = floor + byteCount
+        start = end
     }
 
-    /// Encodes `value` behind what `bytes` hold, as the field of a message.
-    @inlinable
-    public static func append<Value: ProtobufMapped>(_ value: Value, asField field: UInt64, to bytes: inout [UInt8]) {
-        let writer = FieldWriter(arena: .take(budget: .max))
-        defer { writer.arena.release() }
-        writer.append(writer.present(value), field, &bytes)
+    /// What `write` gives, in one array of exactly the right size.
+    @inline(never)
+    public static func encode(_ write: (inout FieldWriter) -> Void) -> [UInt8] { withBytes(of: write) { Array($0) } }
+
+    /// Adds what `write` gives behind what `bytes` hold.
+    @inline(never)
+    public static func append(to bytes: inout [UInt8], _ write: (inout FieldWriter) -> Void) {
+        withBytes(of: write) { bytes.append(contentsOf: $0) }
     }
 
-    /// The struct begins with the message as which it is packed.
-    @usableFromInline
-    func packed(_ raw: UnsafeRawPointer) -> [UInt8] {
-        let message = raw.assumingMemoryBound(to: ProtobufCMessage.self)
-        let byteCount = protobuf_c_message_get_packed_size(message)
-        if byteCount <= Self.copiedByteCountMax { return Array(packedHere(message, byteCount)) }
-        return Array(unsafeUninitializedCapacity: byteCount) { buffer, count in
-            count = protobuf_c_message_pack(message, buffer.baseAddress)
+    @inline(__always)
+    private static func withBytes<Output>(
+        of write: (inout FieldWriter) -> Void, _ take: (UnsafeBufferPointer<UInt8>) -> Output
+    ) -> Output {
+        withUnsafeTemporaryAllocation(of: UInt8.self, capacity: stackByteCount) { buffer in
+            guard let floor = buffer.baseAddress else { invariantBroken("a buffer with a size has an address") }
+            var writer = FieldWriter(floor, byteCount: stackByteCount)
+            write(&writer)
+            defer { if writer.isOnHeap { writer.floor.deallocate() } }
+            return take(UnsafeBufferPointer(start: writer.start, count: writer.count))
         }
     }
 
-    @usableFromInline
-    func append(_ raw: UnsafeRawPointer, _ field: UInt64, _ bytes: inout [UInt8]) {
-        let message = raw.assumingMemoryBound(to: ProtobufCMessage.self)
-        let byteCount = protobuf_c_message_get_packed_size(message)
-        ProtobufWriter.appendHeader(of: field, byteCount: byteCount, to: &bytes)
-        bytes.append(contentsOf: packedHere(message, byteCount))
+    /// Of the bytes that are written.
+    @inlinable public var count: Int { end - start }
+
+    @inlinable @inline(__always)
+    mutating func reserve(_ byteCount: Int) {
+        if _slowPath(start - floor < byteCount) { grow(by: byteCount) }
     }
 
-    private func packedHere(
-        _ message: UnsafePointer<ProtobufCMessage>, _ byteCount: Int
-    ) -> UnsafeBufferPointer<UInt8> {
-        let packed = allocate(UInt8.self, count: byteCount)
-        return UnsafeBufferPointer(start: packed, count: protobuf_c_message_pack(message, packed))
+    /// The added quarter holds the fields that precede a large payload.
+    @usableFromInline @inline(never)
+    mutating func grow(by byteCount: Int) {
+        let (count, needed) = (count, count + byteCount)
+        let capacity = max(needed + needed / 4 + 2 * Self.stackByteCount, 2 * (end - floor))
+        let larger = UnsafeMutablePointer<UInt8>.allocate(capacity: capacity)
+        (larger + capacity - count).initialize(from: start, count: count)
+        if isOnHeap { floor.deallocate() }
+        (floor, start, end, isOnHeap) = (larger, larger + capacity - count, larger + capacity, true)
+    }
+
+    // MARK: - Values without a key
+
+    /// Precondition: 10 bytes are reserved.
+    @inlinable @inline(__always)
+    mutating func put(varint value: UInt64) {
+        if value < 0x80 {
+            start -= 1
+            start.pointee = UInt8(truncatingIfNeeded: value)
+            return
+        }
+        start -= Int(truncatingIfNeeded: UInt(truncatingIfNeeded: 70 &- value.leadingZeroBitCount) / 7)
+        var (place, rest) = (start, value)
+        while rest >= 0x80 {
+            place.pointee = UInt8(truncatingIfNeeded: rest) | 0x80
+            place += 1
+            rest &>>= 7
+        }
+        place.pointee = UInt8(truncatingIfNeeded: rest)
+    }
+
+    @inline(never)
+    public mutating func write(varint value: UInt64) {
+        reserve(10)
+        put(varint: value)
+    }
+
+    public mutating func write(fixed32 value: UInt32) { withUnsafeBytes(of: value.littleEndian) { write($0) } }
+
+    public mutating func write(fixed64 value: UInt64) { withUnsafeBytes(of: value.littleEndian) { write($0) } }
+
+    @inlinable @inline(__always)
+    mutating func write(_ bytes: UnsafeRawBufferPointer) {
+        guard let base = bytes.baseAddress else { return }
+        reserve(bytes.count)
+        start -= bytes.count
+        UnsafeMutableRawPointer(start).copyMemory(from: base, byteCount: bytes.count)
     }
 
     @inlinable
-    func allocate<Element>(_ type: Element.Type, count: Int) -> UnsafeMutablePointer<Element> {
-        allocate(byteCount: MemoryLayout<Element>.stride * count).bindMemory(to: type, capacity: count)
+    public mutating func write(literal text: StaticString) {
+        write(UnsafeRawBufferPointer(start: text.utf8Start, count: text.utf8CodeUnitCount))
     }
 
-    @usableFromInline
-    func allocate(byteCount: Int) -> UnsafeMutableRawPointer {
-        guard let start = arena.pointee.allocate(byteCount: UInt(byteCount)) else {
-            invariantBroken("the arena of an encoding has no bound")
-        }
-        return start
-    }
-
-    // MARK: - Bytes and text
-
-    public func bytes(_ value: [UInt8]) -> ProtobufCBinaryData {
-        if value.isEmpty { return ProtobufCBinaryData(len: 0, data: nil) }
-        return ProtobufCBinaryData(len: value.count, data: numbers(value))
-    }
-
-    /// Nil when it is empty.
-    public func text(_ value: String) -> UnsafeMutablePointer<CChar>? {
-        value.isEmpty ? nil : textEvenIfEmpty(value)
-    }
-
-    public func textEvenIfEmpty(_ value: String) -> UnsafeMutablePointer<CChar>? {
-        var value = value
-        if let copy = terminatedCopy(&value) { return copy }
-        var sendable = String(String.UnicodeScalarView(value.unicodeScalars.map { $0 == "\0" ? "\u{FFFD}" : $0 }))
-        return terminatedCopy(&sendable)
-    }
-
-    /// Nil when the text holds the terminator.
-    private func terminatedCopy(_ text: inout String) -> UnsafeMutablePointer<CChar>? {
-        text.withUTF8 { bytes in
-            let copy = allocate(CChar.self, count: bytes.count + 1)
-            if let base = bytes.baseAddress {
-                guard memchr(base, 0, bytes.count) == nil else { return nil }
-                memcpy(copy, base, bytes.count)
-            }
-            copy[bytes.count] = 0
-            return copy
+    /// As it is, also with U+0000.
+    @inline(__always)
+    public mutating func write(_ text: String) {
+        if text.utf8.withContiguousStorageIfAvailable({ write(UnsafeRawBufferPointer($0)) }) == nil {
+            write(Array(text.utf8))
         }
     }
 
-    // MARK: - Distinct types of numbers and text
+    @inline(__always)
+    public mutating func write(_ bytes: [UInt8]) { bytes.withUnsafeBytes { write($0) } }
 
-    public func run(_ value: RunID) -> UnsafeMutablePointer<CChar>? {
-        // Two numbers of 64 bits, the hyphen and the terminator.
-        let text = allocate(CChar.self, count: 20 + 1 + 20 + 1)
-        var end = text
-        end = Self.append(value.group.rawValue, at: end)
-        end.pointee = CChar(UInt8(ascii: "-"))
-        end = Self.append(value.index.rawValue, at: end + 1)
-        end.pointee = 0
-        return text
-    }
-
-    public func runIfAny(_ value: RunID?) -> UnsafeMutablePointer<CChar>? { value.flatMap { run($0) } }
-
-    /// Writes the decimal digits and returns where they end.
-    private static func append(_ number: UInt64, at start: UnsafeMutablePointer<CChar>) -> UnsafeMutablePointer<CChar> {
-        var count = 1
-        var rest = number / 10
-        while rest > 0 {
-            count += 1
+    /// As decimal digits.
+    public mutating func write(digitsOf number: UInt64) {
+        reserve(20)
+        var rest = number
+        repeat {
+            start -= 1
+            start.pointee = UInt8(ascii: "0") &+ UInt8(truncatingIfNeeded: rest % 10)
             rest /= 10
-        }
-        rest = number
-        for index in (0..<count).reversed() {
-            start[index] = CChar(UInt8(ascii: "0") + UInt8(rest % 10))
-            rest /= 10
-        }
-        return start + count
+        } while rest > 0
     }
 
-    public static func code<Code: RawRepresentable>(_ value: Code) -> UInt32 where Code.RawValue: FixedWidthInteger {
-        UInt32(value.rawValue)
+    // MARK: - Fields
+
+    /// What was written since `count` was `mark` becomes the content of a field.
+    @inline(never)
+    public mutating func header(_ field: UInt64, since mark: Int) { putHeader(field, since: mark) }
+
+    @inline(__always)
+    private mutating func putHeader(_ field: UInt64, since mark: Int) {
+        reserve(20)
+        put(varint: UInt64(truncatingIfNeeded: count &- mark))
+        put(varint: field &<< 3 | 2)
     }
 
-    /// 0 stands for none.
-    public static func codeIfAny<Code: RawRepresentable>(
-        _ value: Code?
-    ) -> UInt32 where Code.RawValue: FixedWidthInteger {
-        value.map { code($0) } ?? 0
+    /// What `write` gives becomes the content of a field.
+    @inlinable @inline(__always)
+    public mutating func field(_ field: UInt64, _ write: (inout FieldWriter) -> Void) {
+        let mark = count
+        write(&self)
+        header(field, since: mark)
     }
 
-    // MARK: - Messages, lists and maps
+    @inline(never)
+    public mutating func varint(_ field: UInt64, _ value: UInt64) {
+        reserve(20)
+        put(varint: value)
+        put(varint: field &<< 3)
+    }
+
+    /// 0 is the default and not written.
+    @inlinable
+    public mutating func number(_ field: UInt64, _ value: UInt64) { if value != 0 { varint(field, value) } }
+
+    public mutating func fixed32(_ field: UInt64, _ value: UInt32) {
+        write(fixed32: value)
+        write(varint: field << 3 | 5)
+    }
+
+    public mutating func fixed64(_ field: UInt64, _ value: UInt64) {
+        write(fixed64: value)
+        write(varint: field << 3 | 1)
+    }
+
+    @inline(never)
+    public mutating func bytes(_ field: UInt64, _ value: [UInt8]) {
+        let mark = count
+        write(value)
+        putHeader(field, since: mark)
+    }
+
+    /// protobuf-c cannot read U+0000 in a text, so U+FFFD takes its place.
+    @inline(never)
+    public mutating func text(_ field: UInt64, _ value: String) {
+        let mark = count
+        write(value)
+        if _slowPath(memchr(start, 0, count &- mark) != nil) { replaceNUL(in: value, since: mark) }
+        putHeader(field, since: mark)
+    }
+
+    @inline(never)
+    private mutating func replaceNUL(in text: String, since mark: Int) {
+        start = end - mark
+        write(String(String.UnicodeScalarView(text.unicodeScalars.map { $0 == "\0" ? "\u{FFFD}" : $0 })))
+    }
+
+    /// As `RunID.description` has it.
+    public mutating func run(_ field: UInt64, _ value: RunID) {
+        let mark = count
+        write(digitsOf: value.index.rawValue)
+        write(literal: "-")
+        write(digitsOf: value.group.rawValue)
+        header(field, since: mark)
+    }
+
+    // MARK: - Maps
+
+    /// The last key first. So equal maps give equal bytes.
+    @inlinable
+    public static func descending<Value>(_ map: [String: Value]) -> [(key: String, value: Value)] {
+        map.ordered { $1.key.utf8.lexicographicallyPrecedes($0.key.utf8) }
+    }
 
     @inlinable
-    public func message<Value: ProtobufMapped>(_ value: Value?) -> UnsafeMutablePointer<Value.Raw>? {
-        guard let value else { return nil }
-        return present(value)
+    public static func descending<Key: BinaryInteger, Value>(_ map: [Key: Value]) -> [(key: Key, value: Value)] {
+        map.ordered { $1.key < $0.key }
     }
 
     @inlinable
-    public func present<Value: ProtobufMapped>(_ value: Value) -> UnsafeMutablePointer<Value.Raw> {
-        let raw = allocate(Value.Raw.self, count: 1)
-        Value.initialize(raw)
-        value.store(in: raw, self)
-        narrow(raw)
-        return raw
+    public static func descending<Value>(_ map: [Bool: Value]) -> [(key: Bool, value: Value)] {
+        map.ordered { $0.key && !$1.key }
     }
-
-    @inlinable
-    public func numbers<Number>(_ values: [Number]) -> UnsafeMutablePointer<Number>? {
-        if values.isEmpty { return nil }
-        let copy = allocate(Number.self, count: values.count)
-        values.withUnsafeBufferPointer { values in
-            if let base = values.baseAddress { copy.initialize(from: base, count: values.count) }
-        }
-        return copy
-    }
-
-    @inlinable
-    public func list<Element, Raw>(_ values: [Element], _ make: (Element) -> Raw) -> UnsafeMutablePointer<Raw>? {
-        if values.isEmpty { return nil }
-        let table = allocate(Raw.self, count: values.count)
-        for index in values.indices { (table + index).initialize(to: make(values[index])) }
-        return table
-    }
-
-    /// In the order of the keys, so that equal maps give equal bytes.
-    @inlinable
-    public func map<Key, Value, Entry>(
-        _ values: [Key: Value], _ precedes: (Key, Key) -> Bool,
-        _ fill: (UnsafeMutablePointer<Entry>, Key, Value) -> Void
-    ) -> UnsafeMutablePointer<UnsafeMutablePointer<Entry>?>? {
-        list(values.ordered { precedes($0.key, $1.key) }) { key, value in
-            let entry = allocate(Entry.self, count: 1)
-            fill(entry, key, value)
-            return entry
-        }
-    }
-
-    public static func precedes(_ left: String, _ right: String) -> Bool {
-        left.utf8.lexicographicallyPrecedes(right.utf8)
-    }
-
-    public static func precedes(_ left: Bool, _ right: Bool) -> Bool { !left && right }
 }

@@ -2,7 +2,7 @@ import RaftoralCProtobuf
 import Glibc
 import RaftoralBase
 
-/// Memory for the C structs of one encoding or decoding: a pointer moves through a block, and everything is given
+/// Memory for the C structs of one decoding: a pointer moves through a block, and everything is given
 /// back at once. Each thread keeps one arena with a warm block.
 ///
 /// A decoding has a budget in proportion to its input, because two bytes of input can ask for a hundred bytes of
@@ -13,7 +13,7 @@ struct ProtobufArena {
     private static let headerByteCount = MemoryLayout<Int>.size
     /// Enough for the structs, which hold nothing wider than a pointer.
     private static let alignment = MemoryLayout<Int>.alignment
-    /// The first block of memory for encoding and decoding messages.
+    /// The first block of memory for decoding messages.
     private static let blockByteCountMin = 16 << 10
 
     private var block: UnsafeMutableRawBufferPointer

@@ -58,6 +58,30 @@ package struct ProtobufFields {
     }
 }
 
+extension UnsafeRawBufferPointer {
+    /// The content of the first field of this number in an encoded message, without any copy. Nil: there is none, or a field
+    /// before it is malformed or has a fixed size.
+    package func protobufField(_ number: UInt64) -> UnsafeRawBufferPointer? {
+        var place = 0
+        func varint() -> UInt64? {
+            var (value, shift): (UInt64, UInt64) = (0, 0)
+            while place < count, shift < 64 {
+                value |= UInt64(self[place] & 0x7F) &<< shift
+                (place, shift) = (place + 1, shift + 7)
+                if self[place - 1] < 0x80 { return value }
+            }
+            return nil
+        }
+        while let key = varint(), let value = varint() {
+            if key & 7 == 0 { continue }
+            guard key & 7 == 2, value <= UInt64(count - place) else { return nil }
+            if key >> 3 == number { return UnsafeRawBufferPointer(rebasing: self[place..<(place + Int(value))]) }
+            place += Int(value)
+        }
+        return nil
+    }
+}
+
 /// Writes an encoded message field by field.
 package struct ProtobufWriter {
     package private(set) var bytes: [UInt8] = []
@@ -72,17 +96,12 @@ package struct ProtobufWriter {
     }
 
     package mutating func bytes(_ field: UInt64, _ value: some Collection<UInt8>) {
-        Self.appendHeader(of: field, byteCount: value.count, to: &bytes)
+        Self.append(field << 3 | 2, to: &bytes)
+        Self.append(UInt64(value.count), to: &bytes)
         bytes.append(contentsOf: value)
     }
 
     package mutating func text(_ field: UInt64, _ value: String) { bytes(field, value.utf8) }
-
-    /// What precedes a field that has a length.
-    static func appendHeader(of field: UInt64, byteCount: Int, to bytes: inout [UInt8]) {
-        append(field << 3 | 2, to: &bytes)
-        append(UInt64(byteCount), to: &bytes)
-    }
 
     private static func append(_ varint: UInt64, to bytes: inout [UInt8]) {
         var rest = varint

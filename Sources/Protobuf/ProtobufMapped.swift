@@ -1,13 +1,11 @@
 import RaftoralCProtobuf
 
-/// A Swift value that travels as the struct `Raw`, which protoc-c generated. Conformances are generated too.
+/// A Swift value that is read from the struct `Raw`, which protoc-c generated. Conformances are generated too.
 public protocol ProtobufMapped {
     associatedtype Raw
     /// Sets every field to its default.
     static func initialize(_ raw: UnsafeMutablePointer<Raw>)
     init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure)
-    /// `raw` has been initialized.
-    func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter)
 }
 
 /// One that is a message of its own.

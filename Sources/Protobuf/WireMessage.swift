@@ -11,6 +11,7 @@ public protocol WireMessage: Sendable, Equatable {
 }
 
 extension WireMessage {
+    @inlinable
     public init(decoding bytes: [UInt8]) throws(DecodingFailure) {
         self = try bytes.span.withUnsafeBytes { (bytes) throws(DecodingFailure) in try Self(decoding: bytes) }
     }

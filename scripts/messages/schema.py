@@ -41,6 +41,8 @@ class Schema:
         self.protocol: str = content.pop("protocol", "WireMessage")
         # Enums of large alternatives. Each value is on the heap, so a copy costs one reference.
         self.indirect: list[str] = content.pop("indirect", [])
+        # Large structs, by their names in Swift. Copies share the fields until one changes, so a copy costs one reference.
+        self.shared: list[str] = content.pop("shared", [])
         self.sections = {name: Section(**section) for name, section in content.items()}
         self.messages = {message.full_name: message for file in files for message in file.messages}
         self.enums = {enum.full_name: enum for file in files for enum in file.enums}

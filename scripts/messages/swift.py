@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from itertools import groupby
 
 import descriptors as proto
 from names import c_field, c_function, c_type, enum_cases, lower_camel, quoted
@@ -105,7 +106,8 @@ class Writer:
             (choice,) = self.values.choices(message)
             return [*within(name, self.alternatives(choice, name.split(".")[-1], protocols, message.comment)), ""]
         properties = self.values.properties(message)
-        lines = within(name, self.struct(name.split(".")[-1], protocols, message.comment, properties))
+        struct = self.shared_struct if name in self.schema.shared else self.struct
+        lines = within(name, struct(name.split(".")[-1], protocols, message.comment, properties))
         for choice in self.values.choices(message):
             lines += [
                 "",
@@ -119,14 +121,39 @@ class Writer:
         lines = [*comment(text), f"public struct {name}: {protocols} {{"]
         for item in properties:
             lines += [*comment(item.comment, "    "), f"    public var {quoted(item.name)}: {item.coding.type}"]
+        lines += [""] if properties else []
+        lines.append(f"    {self.initializer(properties)} {{")
+        lines += [f"        self.{item.name} = {quoted(item.name)}" for item in properties]
+        return [*lines, "    }", "}"]
+
+    def shared_struct(self, name: str, protocols: str, text: str, properties: list[Property]) -> list[str]:
+        """Copy on write. The class is sendable, because only a struct that has the one reference to it changes it."""
+        fields = [f"@usableFromInline var {quoted(item.name)}: {item.coding.type}" for item in properties]
+        parameters = ", ".join(f"{item.name}: {item.coding.type}" for item in properties)
+        body = ["@usableFromInline final class Fields: @unchecked Sendable {", *indented(fields)]
+        body += [f"    init({parameters}) {{", *(f"        self.{item.name} = {quoted(item.name)}" for item in properties), "    }", "}"]
+        body += ["", "@usableFromInline var _fields: Fields"]
+        for item in properties:
+            field = f"_fields.{item.name}"
+            body += [*comment(item.comment), f"@inlinable public var {quoted(item.name)}: {item.coding.type} {{"]
+            body += [f"    _read {{ yield {field} }}", f"    _modify {{ _own(); yield &{field} }}", "}"]
+        arguments = ", ".join(f"{item.name}: {quoted(item.name)}" for item in properties)
+        copies = ", ".join(f"{item.name}: _fields.{item.name}" for item in properties)
+        body += ["", f"{self.initializer(properties)} {{", f"    _fields = Fields({arguments})", "}", ""]
+        body += ["@inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }"]
+        body += [f"@usableFromInline @inline(never) mutating func _copy() {{ _fields = Fields({copies}) }}"]
+        if protocols != "ComparedByEncoding":
+            same = "FieldWriter.encode { one.write(to: &$0) } == FieldWriter.encode { other.write(to: &$0) }"
+            body += [f"public static func == (one: Self, other: Self) -> Bool {{ {same} }}"]
+        return [*comment(text), f"public struct {name}: {protocols} {{", *indented(body), "}"]
+
+    @staticmethod
+    def initializer(properties: list[Property]) -> str:
         parameters = [
             f"{item.name}: {item.coding.type}" + (f" = {item.coding.default}" if item.coding.default else "")
             for item in properties
         ]
-        lines += [""] if properties else []
-        lines.append(f"    public init({', '.join(parameters)}) {{")
-        lines += [f"        self.{item.name} = {quoted(item.name)}" for item in properties]
-        return [*lines, "    }", "}"]
+        return f"public init({', '.join(parameters)})"
 
     def alternatives(self, choice: Choice, name: str, protocols: str, text: str) -> list[str]:
         keyword = "indirect enum" if name in self.schema.indirect else "enum"
@@ -157,20 +184,13 @@ class Writer:
             arguments = [f"\n            {item.name}: {item.read}" for item in self.values.properties(message)]
             lines.append(f"        self.init({','.join(arguments)})")
         lines += ["    }", ""]
-        if is_command:
-            lines += self.store(choice, "public func", "Raw")
-        else:
-            lines.append("    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {")
-            lines += [f"        {line}" for item in self.values.properties(message) for line in item.stores]
-            lines += ["    }"]
-        lines.append("}")
+        lines += ["    public func write(to writer: inout FieldWriter) {", *indented(indented(self.writes(message))), "    }", "}"]
         if not is_command:
             for choice in self.values.choices(message):
                 raw = f"{name}.Raw"
                 lines += ["", f"extension {name}.{choice.type} {{"]
                 lines.append(f"    static func load(_ raw: UnsafeMutablePointer<{raw}>) throws(DecodingFailure) -> Self? {{")
-                lines += [*indented(self.load(message, choice, "", "nil")), "    }", ""]
-                lines += [*self.store(choice, "func", raw), "}"]
+                lines += [*indented(self.load(message, choice, "", "nil")), "    }", "}"]
         return lines
 
     @staticmethod
@@ -193,7 +213,7 @@ class Writer:
             "    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {",
             "        self = try FieldReader.decode(bytes)",
             "    }",
-            "    public func encoded() -> [UInt8] { FieldWriter.encode(self) }",
+            "    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }",
         ]
 
     @staticmethod
@@ -206,15 +226,26 @@ class Writer:
             lines.append(f"    case {item.field.number}: {take}.{item.name}({read})")
         return [*lines, f"    default: {otherwise}", "    }"]
 
-    @staticmethod
-    def store(choice: Choice, function: str, raw: str) -> list[str]:
-        lines = [f"    {function} store(in raw: UnsafeMutablePointer<{raw}>, _ writer: FieldWriter) {{", "        switch self {"]
-        for item in choice.alternatives:
-            value = (item.coding.write_always or item.coding.write).format(value="value")
-            lines.append(f"        case .{item.name}(let value):")
-            lines.append(f"            raw.pointee.{choice.c_name}_case.rawValue = {item.field.number}")
-            lines.append(f"            raw.pointee.{c_field(item.field.name)} = {value}")
-        return [*lines, "        }", "    }"]
+    def writes(self, message: proto.Message) -> list[str]:
+        """From the highest field number to the lowest. Alternatives with no other field between them share a switch."""
+        is_command = self.schema.is_command(message)
+        fields: list[tuple[int, Choice | None, str]] = []
+        for item in [] if is_command else self.values.properties(message):
+            fields += [(number, None, line) for number, line in item.writes.items()]
+        for choice in self.values.choices(message):
+            for each in choice.alternatives:
+                write = each.coding.writing.always(each.field.number, "value")
+                fields.append((each.field.number, choice, f"case .{each.name}(let value){'' if is_command else '?'}: {write}"))
+        lines: list[str] = []
+        for oneof, group in groupby(sorted(fields, key=lambda field: -field[0]), key=lambda field: field[1]):
+            statements = [statement for _, _, statement in group]
+            if oneof is None:
+                lines += statements
+            elif is_command:
+                lines += ["switch self {", *statements, "}"]
+            else:
+                lines += [f"switch self.{oneof.name} {{", *statements, "default: break", "}"]
+        return lines
 
     # Services
 

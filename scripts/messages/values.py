@@ -1,25 +1,24 @@
-"""How the values of each message move between Swift and the structs of protoc-c."""
+"""How the values of each message are read from the structs of protoc-c, and written as bytes."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
 import descriptors as proto
-from names import c_field, c_function, enum_cases, lower_camel, quoted, type_name, upper_camel
+from names import c_field, enum_cases, lower_camel, quoted, type_name, upper_camel
 from schema import Schema, SchemaError
+from writing import NOT_WRITTEN, Writing, of_message, of_number
 
 
 @dataclass(frozen=True)
 class Coding:
-    """How one value moves between Swift and C. `{c}`, `{value}` and `{name}` are filled in where it is used."""
+    """How one value is read and written. `{c}` and `{name}` are filled in where it is read."""
 
     type: str
     # Nil: the value must be given.
     default: str | None
     read: str
-    write: str
-    # In lists and oneofs, where a default is written too.
-    write_always: str = ""
+    writing: Writing = NOT_WRITTEN
 
 
 @dataclass
@@ -28,8 +27,8 @@ class Property:
 
     name: str
     coding: Coding
-    # With `self.NAME` for the value.
-    stores: list[str]
+    # The statement for each field number, with `self.NAME` for the value. A oneof has none: see `Choice`.
+    writes: dict[int, str]
     read: str
     comment: str
 
@@ -47,6 +46,8 @@ class Choice:
 
     # C name of the oneof.
     c_name: str
+    # Of the property.
+    name: str
     type: str
     alternatives: list[Alternative]
 
@@ -62,41 +63,40 @@ class Values:
         special = self.schema.special_type(message, item)
         if item.type == proto.MESSAGE:
             name = self.schema.swift[item.type_name]
-            return Coding(name, None, 'try FieldReader.present({c}, "{name}")', "writer.present({value})")
+            return Coding(name, None, 'try FieldReader.present({c}, "{name}")', of_message())
         if item.type == proto.ENUM:
             return self.enumeration(self.schema.enums[item.type_name])
         if item.type == proto.STRING:
             if special == "RunID":
-                return Coding("RunID", None, 'try FieldReader.run({c}, "{name}")', "writer.run({value})")
-            return Coding(
-                "String", '""', 'try FieldReader.text({c}, "{name}")', "writer.text({value})",
-                "writer.textEvenIfEmpty({value})",
-            )  # fmt: skip
+                return Coding("RunID", None, 'try FieldReader.run({c}, "{name}")', Writing("writer.run({number}, {value})"))
+            text = Writing("writer.text({number}, {value})", "!{value}.isEmpty")
+            return Coding("String", '""', 'try FieldReader.text({c}, "{name}")', text)
         if item.type == proto.BYTES:
-            return Coding("[UInt8]", "[]", "FieldReader.bytes({c})", "writer.bytes({value})")
+            return Coding("[UInt8]", "[]", "FieldReader.bytes({c})", Writing("writer.bytes({number}, {value})", "!{value}.isEmpty"))
         if item.type == proto.BOOL:
-            return Coding("Bool", "false", "{c} != 0", "{value} ? 1 : 0")
+            return Coding("Bool", "false", "{c} != 0", of_number(item.type))
         number = proto.NUMBERS.get(item.type)
         if number is None:
             raise SchemaError(f"{message.full_name}.{item.name} has a type that proto3 does not know")
         if special and number == "UInt64":
-            return Coding(special, "0", 'try FieldReader.identifier({c}, "{name}")', "{value}.rawValue")
+            return Coding(special, "0", 'try FieldReader.identifier({c}, "{name}")', of_number(item.type, "{value}.rawValue"))
         if special and number == "UInt32":
-            return Coding(special, None, 'try FieldReader.code({c}, "{name}")', "FieldWriter.code({value})")
-        return Coding(number, "0", "{c}", "{value}")
+            return Coding(special, None, 'try FieldReader.code({c}, "{name}")', of_number(item.type, "{value}.rawValue"))
+        return Coding(number, "0", "{c}", of_number(item.type))
 
     def enumeration(self, enum: proto.Enum) -> Coding:
         name = self.schema.swift[enum.full_name]
         cases = enum_cases(enum.full_name.split(".")[-1], [value for value, _, _ in enum.values])
         default: str | None = f".{quoted(cases[0])}"
+        writing = of_number(proto.ENUM, "{value}.rawValue")
         if not self.schema.is_declared(enum):
             read = f"{name}(rawValue: Int32(truncatingIfNeeded: {{c}}.rawValue))"
-            return Coding(name, default, read, ".init(rawValue: .init(truncatingIfNeeded: {value}.rawValue))")
+            return Coding(name, default, read, writing)
         # Those that are declared by hand know nothing that is unspecified.
         if enum.values[0][0].endswith("UNSPECIFIED"):
             default = None
         read = 'try FieldReader.code({c}.rawValue, "{name}")'
-        return Coding(name, default, read, ".init(rawValue: FieldWriter.code({value}))")
+        return Coding(name, default, read, writing)
 
     def single(self, message: proto.Message, item: proto.Field) -> Coding:
         """A field that is neither repeated nor in a oneof."""
@@ -104,15 +104,14 @@ class Values:
         if item.type == proto.MESSAGE:
             required = self.schema.section(message.package).required
             if f"{self.schema.swift[message.full_name]}.{item.name}" not in required:
-                return Coding(coding.type + "?", "nil", "try FieldReader.message({c})", "writer.message({value})")
+                return Coding(coding.type + "?", "nil", "try FieldReader.message({c})", coding.writing.optional())
             if self.can_be_blank(self.schema.messages[item.type_name]):
                 return replace(coding, read="try FieldReader.messageOrBlank({c})")
             return coding
         # Whoever asks may leave open what an answer has to say.
         if coding.default is None and message.full_name.endswith("Request"):
             read = coding.read.replace("FieldReader.run", "FieldReader.runIfAny").replace(".code(", ".codeIfAny(")
-            write = coding.write.replace("writer.run", "writer.runIfAny").replace(".code(", ".codeIfAny(")
-            return Coding(coding.type + "?", "nil", read, write)
+            return Coding(coding.type + "?", "nil", read, coding.writing.optional())
         return coding
 
     def can_be_blank(self, message: proto.Message) -> bool:
@@ -160,16 +159,16 @@ class Values:
         fields = {item.name: item for item in message.fields}
         parts = [self.plain_property(message, fields[name]) for name in names]
         is_optional = group["type"].endswith("?")
-        stores = []
+        writes: dict[int, str] = {}
         for part in parts:
             value = f"self.{group['name']}.{part.name}"
             if is_optional:
                 value = f"(self.{group['name']}?.{part.name} ?? {part.coding.default})"
-            stores += [line.replace(f"self.{part.name}", value) for line in part.stores]
+            writes |= {number: line.replace(f"self.{part.name}", value) for number, line in part.writes.items()}
         arguments = ", ".join(f"{part.name}: {part.read}" for part in parts)
-        coding = Coding(group["type"], "nil" if is_optional else None, "", "")
+        coding = Coding(group["type"], "nil" if is_optional else None, "")
         read = f"{group['type'].removesuffix('?')}({arguments})"
-        return Property(group["name"], coding, stores, read, fields[names[0]].comment)
+        return Property(group["name"], coding, writes, read, fields[names[0]].comment)
 
     def plain_property(self, message: proto.Message, item: proto.Field) -> Property:
         name = self.schema.property_name(message, item)
@@ -184,31 +183,30 @@ class Values:
             coding = self.single(message, item)
             default = self.schema.lookup(message, item, self.schema.section(message.package).defaults)
             coding = replace(coding, default=default or coding.default)
-            stores = [f"{c} = {coding.write.format(value=value)}"]
-            return Property(name, coding, stores, coding.read.format(c=c, name=full_name), item.comment)
+            writes = {item.number: coding.writing.unless_default(item.number, value)}
+            return Property(name, coding, writes, coding.read.format(c=c, name=full_name), item.comment)
         element = self.element(message, item)
-        coding = Coding(f"[{element.type}]", "[]", "", "")
+        coding = Coding(f"[{element.type}]", "[]", "")
+        writes = {item.number: element.writing.repeated(item.number, value)}
         if element.read == "{c}":
-            stores = [f"{count} = {value}.count", f"{c} = writer.numbers({value})"]
-            return Property(name, coding, stores, f"FieldReader.numbers({count}, {c})", item.comment)
+            return Property(name, coding, writes, f"FieldReader.numbers({count}, {c})", item.comment)
         inner = element.read.format(c="element", name=full_name)
         read = f"try FieldReader.list({count}, {c}) {{ (element) throws(DecodingFailure) in {inner} }}"
-        store = (element.write_always or element.write).format(value="element")
-        write = f"writer.list({value}) {{ element in {store} }}"
-        return Property(name, coding, [f"{count} = {value}.count", f"{c} = {write}"], read, item.comment)
+        return Property(name, coding, writes, read, item.comment)
 
     def always_sent_property(self, message: proto.Message, item: proto.Field) -> Property:
         """A submessage whose presence the receiver relies on. It has the Swift type that it would have otherwise."""
         plain = self.plain_property(message, item)
-        c = f"raw.pointee.{c_field(item.name)}"
+        value = f"self.{plain.name}"
         if item.type == proto.BYTES:
-            send, has_value = f"raw.pointee._{item.name.lower()}_case.rawValue = {item.number}", f"{c}.len > 0"
+            has_value = f"!{value}.isEmpty"
         else:
-            send, has_value = f"{c} = {c} ?? writer.present({self.schema.swift[item.type_name]}())", f"{c} != nil"
+            has_value, value = f"{value} != nil", f"({value} ?? {self.schema.swift[item.type_name]}())"
+        send = self.element(message, item).writing.always(item.number, value)
         if name := self.schema.always_sent[message.full_name].get("with"):
             (other,) = (other for other in message.fields if other.name == name)
             send = f"if {has_value} || !self.{self.schema.property_name(message, other)}.isEmpty {{ {send} }}"
-        return replace(plain, stores=[*plain.stores, send])
+        return replace(plain, writes={item.number: send})
 
     def map_property(self, message: proto.Message, item: proto.Field, entry: proto.Message) -> Property:
         name = self.schema.property_name(message, item)
@@ -222,34 +220,28 @@ class Values:
         key_read = key.read.format(c="entry.pointee.key", name=full_name)
         value_read = value.read.format(c="entry.pointee.value", name=full_name)
         read = f"try FieldReader.map({count}, {c}) {{ (entry) throws(DecodingFailure) in ({key_read}, {value_read}) }}"
-        order = "FieldWriter.precedes" if key.type in ("String", "Bool") else "<"
         write = (
-            f"writer.map(self.{name}, {order}) {{ (entry, key, value) in "
-            f"{c_function(entry.full_name, 'init')}(entry); "
-            f"entry.pointee.key = {key.write.format(value='key')}; "
-            f"entry.pointee.value = {value.write.format(value='value')} }}"
+            f"if !self.{name}.isEmpty {{ for (key, element) in FieldWriter.descending(self.{name}) {{ let entry = writer.count; "
+            f"{value.writing.unless_default(2, 'element')}; {key.writing.unless_default(1, 'key')}; "
+            f"writer.header({item.number}, since: entry) }} }}"
         )
-        coding = Coding(f"[{key.type}: {value.type}]", "[:]", "", "")
-        return Property(name, coding, [f"{count} = self.{name}.count", f"{c} = {write}"], read, item.comment)
+        return Property(name, Coding(f"[{key.type}: {value.type}]", "[:]", ""), {item.number: write}, read, item.comment)
 
     def choice_property(self, message: proto.Message, oneof: str) -> Property:
         choice = self.choice(message, oneof)
         if is_optional_field(oneof):
             return self.optional_property(message, choice)
-        name = lower_camel(oneof)
-        coding = Coding(choice.type + "?", "nil", "", "")
-        return Property(name, coding, [f"self.{name}?.store(in: raw, writer)"], f"try {choice.type}.load(raw)", "")
+        return Property(choice.name, Coding(choice.type + "?", "nil", ""), {}, f"try {choice.type}.load(raw)", "")
 
     def optional_property(self, message: proto.Message, choice: Choice) -> Property:
         (only,) = choice.alternatives
         name = self.schema.property_name(message, only.field)
         c = f"raw.pointee.{c_field(only.field.name)}"
         case = f"raw.pointee.{choice.c_name}_case.rawValue"
-        value = (only.coding.write_always or only.coding.write).format(value="value")
         read = only.coding.read.format(c=c, name=f"{message.full_name}.{only.field.name}")
-        stores = [f"if let value = self.{name} {{ {case} = {only.field.number}; {c} = {value} }}"]
-        coding = Coding(only.coding.type + "?", "nil", "", "")
-        return Property(name, coding, stores, f"{case} == {only.field.number} ? {read} : nil", only.field.comment)
+        writes = {only.field.number: f"if let value = self.{name} {{ {only.coding.writing.always(only.field.number, 'value')} }}"}
+        coding = Coding(only.coding.type + "?", "nil", "")
+        return Property(name, coding, writes, f"{case} == {only.field.number} ? {read} : nil", only.field.comment)
 
     def choice(self, message: proto.Message, oneof: str) -> Choice:
         alternatives = [
@@ -260,7 +252,7 @@ class Values:
         name = type_name(upper_camel(oneof))
         if f"{self.schema.swift[message.full_name]}.{name}" in self.schema.swift.values():
             name += "Choice"
-        return Choice(oneof.lower(), name, alternatives)
+        return Choice(oneof.lower(), lower_camel(oneof), name, alternatives)
 
     def choices(self, message: proto.Message) -> list[Choice]:
         """Those that become enums."""

@@ -94,8 +94,15 @@ public struct EventLog: Equatable, Sendable {
     // MARK: - Appending
 
     mutating func append(_ event: Temporal.HistoryEvent) {
+        // Saves the first steps of growth, which all histories take.
+        if tail.ends.isEmpty, tail.firstID == 1 { reserve(byteCount: 480, eventCount: 12) }
         Self.append(event, to: &tail.bytes)
         tail.ends.append(tail.bytes.count)
+    }
+
+    private mutating func reserve(byteCount: Int, eventCount: Int) {
+        tail.bytes.reserveCapacity(byteCount)
+        tail.ends.reserveCapacity(eventCount)
     }
 
     /// What a function has recorded.
@@ -108,7 +115,7 @@ public struct EventLog: Equatable, Sendable {
 
     /// As one more event of an encoded history.
     static func append(_ event: Temporal.HistoryEvent, to bytes: inout [UInt8]) {
-        FieldWriter.append(event, asField: 1, to: &bytes)
+        FieldWriter.append(to: &bytes) { $0.field(1) { event.write(to: &$0) } }
     }
 
     // MARK: - Reading
@@ -151,6 +158,17 @@ public struct EventLog: Equatable, Sendable {
         var fields = ProtobufFields(slice)
         guard case (_, .bytes(let bytes))?? = try? fields.next() else { return nil }
         return try? Temporal.HistoryEvent(stored: Array(bytes))
+    }
+
+    /// Of the event that has scheduled an activity, without decoding its other fields. Nil: it is another event.
+    func payloads(ofActivity id: Int64) -> (header: [UInt8], input: [UInt8])? {
+        slice(from: id, through: id).withUnsafeBytes { history in
+            // `History.events`, then `activity_task_scheduled_event_attributes`.
+            guard let attributes = history.protobufField(1)?.protobufField(15) else { return nil }
+            return (
+                attributes.protobufField(5).map(Array.init) ?? [], attributes.protobufField(6).map(Array.init) ?? []
+            )
+        }
     }
 
     // MARK: - What is in memory

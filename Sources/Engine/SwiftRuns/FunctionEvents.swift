@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralModel
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 // What functions inside nodes have recorded, as events of the public contract. A step, a side effect, a value of a variable, a wait
@@ -9,15 +10,9 @@ import RaftoralTemporalMessages
 
 extension Payload {
     /// `temporal.api.common.v1.Payloads` with this one alone.
-    package var list: [UInt8] {
-        var list: [UInt8] = []
-        ReverseWriter.append(to: &list, byteCountMax: byteCountMax) { write(to: &$0) }
-        return list
-    }
+    package var list: [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
-    fileprivate var byteCountMax: Int { 60 + encoding.utf8.count + data.count }
-
-    fileprivate func write(to list: inout ReverseWriter) {
+    fileprivate func write(to list: inout FieldWriter) {
         list.field(1) { payload in
             payload.field(2) { $0.write(data) }
             if encoding == Self.jsonEncoding { return payload.writeJSONMetadata() }
@@ -44,8 +39,7 @@ extension Payload {
 extension HistoryEvent {
     /// Adds the event that says it; of a timer, that of its start.
     func append(to history: inout [UInt8], eventID: Int64) {
-        let byteCountMax = 400 + key.utf8.count + failure.utf8.count + (value?.byteCountMax ?? 0)
-        ReverseWriter.append(to: &history, byteCountMax: byteCountMax) { history in
+        FieldWriter.append(to: &history) { history in
             history.field(1) { event in
                 if kind == .timer { event.field(20, writeTimer) } else { event.field(25, writeMarker) }
                 event.number(5, index.rawValue)
@@ -61,7 +55,7 @@ extension HistoryEvent {
         }
     }
 
-    private func writeTimer(to timer: inout ReverseWriter) {
+    private func writeTimer(to timer: inout FieldWriter) {
         let duration = Temporal.Duration(milliseconds: max(0, fireAtMilliseconds - timeMilliseconds))
         timer.field(2) { time in
             time.number(2, UInt64(duration.nanos))
@@ -70,7 +64,7 @@ extension HistoryEvent {
         timer.field(1) { $0.write(eventID) }
     }
 
-    private func writeMarker(to marker: inout ReverseWriter) {
+    private func writeMarker(to marker: inout FieldWriter) {
         if let value {
             marker.field(2) { entry in
                 entry.field(2) { value.write(to: &$0) }
@@ -94,7 +88,7 @@ extension HistoryEvent {
         }
     }
 
-    private func writePlace(to json: inout ReverseWriter) {
+    private func writePlace(to json: inout FieldWriter) {
         json.write(literal: "}")
         json.write(digitsOf: UInt64(attempt))
         json.write(literal: ",\"attempt\":")
@@ -181,7 +175,7 @@ extension HistoryEvent {
     }
 }
 
-extension ReverseWriter {
+extension FieldWriter {
     /// The metadata of a payload whose encoding is `json/plain`.
     fileprivate mutating func writeJSONMetadata() {
         field(1) { entry in

@@ -100,16 +100,14 @@ extension Execution {
 
     /// For a worker that has taken the activity. Nil: it has ended already.
     public func activityTaskAnswer(_ token: TaskToken) -> Temporal.PollActivityTaskQueueResponse? {
-        guard
-            let activity = place(ofActivity: token).map({ activities[$0] }),
-            case .activityTaskScheduledEventAttributes(let scheduled)? = history.event(token.scheduledEventID)?
-                .attributes
+        guard let activity = place(ofActivity: token).map({ activities[$0] }),
+            let scheduled = history.payloads(ofActivity: token.scheduledEventID)
         else { return nil }
         return Temporal.PollActivityTaskQueueResponse(
             taskToken: token.encoded(), workflowNamespace: namespace,
             workflowType: kind == .workflow ? request.workflowType : nil,
-            workflowExecution: kind == .workflow ? execution : .init(), activityType: scheduled.activityType,
-            activityID: scheduled.activityID,
+            workflowExecution: kind == .workflow ? execution : .init(), activityType: activity.attributes.activityType,
+            activityID: activity.attributes.activityID,
             header: scheduled.header, input: scheduled.input, heartbeatDetails: activity.heartbeatDetails,
             scheduledTime: Temporal.Timestamp(milliseconds: activity.scheduledMilliseconds),
             currentAttemptScheduledTime: Temporal.Timestamp(milliseconds: activity.attemptMilliseconds),

@@ -147,7 +147,7 @@ extension GetOverviewRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -155,9 +155,9 @@ extension GetOverviewRequest: ProtobufMessage {
             allNamespaces: raw.pointee.all_namespaces != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.all_namespaces = self.allNamespaces ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.allNamespaces { writer.varint(2, self.allNamespaces ? 1 : 0) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -234,7 +234,7 @@ extension GetOverviewResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -261,32 +261,28 @@ extension GetOverviewResponse: ProtobufMessage {
             role: try FieldReader.text(raw.pointee.role, "raftoral.GetOverviewResponse.role"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.health = .init(rawValue: .init(truncatingIfNeeded: self.health.rawValue))
-        raw.pointee.verdict = writer.text(self.verdict)
-        raw.pointee.cluster = writer.present(self.cluster)
-        raw.pointee.n_problems = self.problems.count
-        raw.pointee.problems = writer.list(self.problems) { element in writer.present(element) }
-        raw.pointee.omitted_problem_count = self.omittedProblemCount
-        raw.pointee.n_waiting = self.waiting.count
-        raw.pointee.waiting = writer.list(self.waiting) { element in writer.present(element) }
-        raw.pointee.n_types = self.types.count
-        raw.pointee.types = writer.list(self.types) { element in writer.present(element) }
-        raw.pointee.omitted_type_count = self.omittedTypeCount
-        raw.pointee.running_count = self.runningCount
-        raw.pointee.stuck_count = self.stuckCount
-        raw.pointee.stuck_query = writer.text(self.stuckQuery)
-        raw.pointee.now_milliseconds = self.nowMilliseconds
-        raw.pointee.state_milliseconds = self.stateMilliseconds
-        raw.pointee.learns_about_workers = self.learnsAboutWorkers ? 1 : 0
-        raw.pointee.n_namespaces = self.namespaces.count
-        raw.pointee.namespaces = writer.list(self.namespaces) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.running_activity_count = self.runningActivityCount
-        raw.pointee.stuck_activity_count = self.stuckActivityCount
-        raw.pointee.failing_callback_count = self.failingCallbackCount
-        raw.pointee.running_operation_count = self.runningOperationCount
-        raw.pointee.stuck_operation_count = self.stuckOperationCount
-        raw.pointee.role = writer.text(self.role)
+    public func write(to writer: inout FieldWriter) {
+        if self.stuckOperationCount != 0 { writer.varint(96, UInt64(truncatingIfNeeded: self.stuckOperationCount)) }
+        if self.runningOperationCount != 0 { writer.varint(95, UInt64(truncatingIfNeeded: self.runningOperationCount)) }
+        if self.failingCallbackCount != 0 { writer.varint(90, UInt64(truncatingIfNeeded: self.failingCallbackCount)) }
+        if self.stuckActivityCount != 0 { writer.varint(71, UInt64(truncatingIfNeeded: self.stuckActivityCount)) }
+        if self.runningActivityCount != 0 { writer.varint(70, UInt64(truncatingIfNeeded: self.runningActivityCount)) }
+        if !self.role.isEmpty { writer.text(16, self.role) }
+        for element in self.namespaces.reversed() { writer.text(15, element) }
+        if self.learnsAboutWorkers { writer.varint(14, self.learnsAboutWorkers ? 1 : 0) }
+        if self.stateMilliseconds != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.stateMilliseconds)) }
+        if self.nowMilliseconds != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.nowMilliseconds)) }
+        if !self.stuckQuery.isEmpty { writer.text(11, self.stuckQuery) }
+        if self.stuckCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.stuckCount)) }
+        if self.runningCount != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.runningCount)) }
+        if self.omittedTypeCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.omittedTypeCount)) }
+        for element in self.types.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
+        for element in self.waiting.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if self.omittedProblemCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.omittedProblemCount)) }
+        for element in self.problems.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        do { let mark = writer.count; self.cluster.write(to: &writer); writer.header(3, since: mark) }
+        if !self.verdict.isEmpty { writer.text(2, self.verdict) }
+        if self.health.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.health.rawValue)) }
     }
 }
 
@@ -357,7 +353,7 @@ extension WorkflowProblem: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -382,27 +378,26 @@ extension WorkflowProblem: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.Problem.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.reason = .init(rawValue: .init(truncatingIfNeeded: self.reason.rawValue))
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.count = self.count
-        raw.pointee.summary = writer.text(self.summary)
-        raw.pointee.remedy = writer.text(self.remedy)
-        raw.pointee.since_milliseconds = self.sinceMilliseconds
-        raw.pointee.query = writer.text(self.query)
-        raw.pointee.n_workflow_types = self.workflowTypes.count
-        raw.pointee.workflow_types = writer.list(self.workflowTypes) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.similar_task_queue = writer.text(self.similarTaskQueue)
-        raw.pointee.activity_type = writer.text(self.activityType)
-        raw.pointee.cause = writer.text(self.cause)
-        raw.pointee.failure_message = writer.text(self.failureMessage)
-        raw.pointee.attempt = self.attempt
-        raw.pointee.build_id = writer.text(self.buildID)
-        raw.pointee.is_of_operations = self.isOfOperations ? 1 : 0
-        raw.pointee.is_of_activities = self.isOfActivities ? 1 : 0
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if self.isOfOperations { writer.varint(95, self.isOfOperations ? 1 : 0) }
+        if self.isOfActivities { writer.varint(70, self.isOfActivities ? 1 : 0) }
+        if !self.runID.isEmpty { writer.text(17, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(16, self.workflowID) }
+        if !self.buildID.isEmpty { writer.text(15, self.buildID) }
+        if self.attempt != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.attempt)) }
+        if !self.failureMessage.isEmpty { writer.text(13, self.failureMessage) }
+        if !self.cause.isEmpty { writer.text(12, self.cause) }
+        if !self.activityType.isEmpty { writer.text(11, self.activityType) }
+        if !self.similarTaskQueue.isEmpty { writer.text(10, self.similarTaskQueue) }
+        if !self.taskQueue.isEmpty { writer.text(9, self.taskQueue) }
+        for element in self.workflowTypes.reversed() { writer.text(8, element) }
+        if !self.query.isEmpty { writer.text(7, self.query) }
+        if self.sinceMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.sinceMilliseconds)) }
+        if !self.remedy.isEmpty { writer.text(5, self.remedy) }
+        if !self.summary.isEmpty { writer.text(4, self.summary) }
+        if self.count != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.count)) }
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if self.reason.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.reason.rawValue)) }
     }
 }
 
@@ -429,7 +424,7 @@ extension WaitCount: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -438,10 +433,10 @@ extension WaitCount: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "raftoral.WaitCount.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.reason = .init(rawValue: .init(truncatingIfNeeded: self.reason.rawValue))
-        raw.pointee.count = self.count
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(3, self.query) }
+        if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
+        if self.reason.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.reason.rawValue)) }
     }
 }
 
@@ -482,7 +477,7 @@ extension TypeReport: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -496,17 +491,15 @@ extension TypeReport: ProtobufMessage {
             failedCounts: FieldReader.numbers(raw.pointee.n_failed_counts, raw.pointee.failed_counts))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_type = writer.text(self.type)
-        raw.pointee.running_count = self.runningCount
-        raw.pointee.stuck_count = self.stuckCount
-        raw.pointee.completed_count = self.completedCount
-        raw.pointee.failed_count = self.failedCount
-        raw.pointee.n_ended_counts = self.endedCounts.count
-        raw.pointee.ended_counts = writer.numbers(self.endedCounts)
-        raw.pointee.n_failed_counts = self.failedCounts.count
-        raw.pointee.failed_counts = writer.numbers(self.failedCounts)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failedCounts.isEmpty { let mark = writer.count; for element in self.failedCounts.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(8, since: mark) }
+        if !self.endedCounts.isEmpty { let mark = writer.count; for element in self.endedCounts.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(7, since: mark) }
+        if self.failedCount != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.failedCount)) }
+        if self.completedCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.completedCount)) }
+        if self.stuckCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.stuckCount)) }
+        if self.runningCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.runningCount)) }
+        if !self.type.isEmpty { writer.text(2, self.type) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -548,7 +541,7 @@ extension ClusterReport: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -562,18 +555,15 @@ extension ClusterReport: ProtobufMessage {
             backupMilliseconds: raw.pointee.backup_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.health = .init(rawValue: .init(truncatingIfNeeded: self.health.rawValue))
-        raw.pointee.verdict = writer.text(self.verdict)
-        raw.pointee.n_notes = self.notes.count
-        raw.pointee.notes = writer.list(self.notes) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.n_nodes = self.nodes.count
-        raw.pointee.nodes = writer.list(self.nodes) { element in writer.present(element) }
-        raw.pointee.n_events = self.events.count
-        raw.pointee.events = writer.list(self.events) { element in writer.present(element) }
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.answering_node_id = self.answeringNodeID.rawValue
-        raw.pointee.backup_milliseconds = self.backupMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.backupMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.backupMilliseconds)) }
+        if self.answeringNodeID.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.answeringNodeID.rawValue)) }
+        if !self.clusterID.isEmpty { writer.text(6, self.clusterID) }
+        for element in self.events.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        for element in self.nodes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        for element in self.notes.reversed() { writer.text(3, element) }
+        if !self.verdict.isEmpty { writer.text(2, self.verdict) }
+        if self.health.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.health.rawValue)) }
     }
 }
 
@@ -614,7 +604,7 @@ extension NodeReport: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -629,16 +619,16 @@ extension NodeReport: ProtobufMessage {
             facts: try FieldReader.message(raw.pointee.facts))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.answers = self.answers ? 1 : 0
-        raw.pointee.is_voter = self.isVoter ? 1 : 0
-        raw.pointee.is_leader = self.isLeader ? 1 : 0
-        raw.pointee.lag_entry_count = self.lagEntryCount
-        raw.pointee.disk_problem = writer.text(self.diskProblem)
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.facts = writer.message(self.facts)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.facts { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if !self.version.isEmpty { writer.text(8, self.version) }
+        if !self.diskProblem.isEmpty { writer.text(7, self.diskProblem) }
+        if self.lagEntryCount != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.lagEntryCount)) }
+        if self.isLeader { writer.varint(5, self.isLeader ? 1 : 0) }
+        if self.isVoter { writer.varint(4, self.isVoter ? 1 : 0) }
+        if self.answers { writer.varint(3, self.answers ? 1 : 0) }
+        if !self.address.isEmpty { writer.text(2, self.address) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -675,7 +665,7 @@ extension NodeFacts: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -688,14 +678,14 @@ extension NodeFacts: ProtobufMessage {
             backupMilliseconds: raw.pointee.backup_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.started_milliseconds = self.startedMilliseconds
-        raw.pointee.memory_bytes = self.memoryBytes
-        raw.pointee.cache_bytes = self.cacheBytes
-        raw.pointee.cache_bytes_max = self.cacheBytesMax
-        raw.pointee.disk_free_bytes = self.diskFreeBytes
-        raw.pointee.certificate_expiry_milliseconds = self.certificateExpiryMilliseconds
-        raw.pointee.backup_milliseconds = self.backupMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.backupMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.backupMilliseconds)) }
+        if self.certificateExpiryMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.certificateExpiryMilliseconds)) }
+        if self.diskFreeBytes != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.diskFreeBytes)) }
+        if self.cacheBytesMax != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.cacheBytesMax)) }
+        if self.cacheBytes != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.cacheBytes)) }
+        if self.memoryBytes != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.memoryBytes)) }
+        if self.startedMilliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
     }
 }
 
@@ -721,7 +711,7 @@ extension ClusterEvent: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -729,9 +719,9 @@ extension ClusterEvent: ProtobufMessage {
             text: try FieldReader.text(raw.pointee.text, "raftoral.ClusterEvent.text"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.milliseconds = self.milliseconds
-        raw.pointee.text = writer.text(self.text)
+    public func write(to writer: inout FieldWriter) {
+        if !self.text.isEmpty { writer.text(2, self.text) }
+        if self.milliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.milliseconds)) }
     }
 }
 
@@ -757,7 +747,7 @@ extension GetWaitsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -765,10 +755,9 @@ extension GetWaitsRequest: ProtobufMessage {
             runIDs: try FieldReader.list(raw.pointee.n_run_ids, raw.pointee.run_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetWaitsRequest.run_ids") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.n_run_ids = self.runIDs.count
-        raw.pointee.run_ids = writer.list(self.runIDs) { element in writer.textEvenIfEmpty(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.runIDs.reversed() { writer.text(2, element) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -794,7 +783,7 @@ extension GetWaitsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -802,10 +791,9 @@ extension GetWaitsResponse: ProtobufMessage {
             nowMilliseconds: raw.pointee.now_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_waits = self.waits.count
-        raw.pointee.waits = writer.list(self.waits) { element in writer.present(element) }
-        raw.pointee.now_milliseconds = self.nowMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.nowMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nowMilliseconds)) }
+        for element in self.waits.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -857,7 +845,7 @@ extension RunWait: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -876,21 +864,20 @@ extension RunWait: ProtobufMessage {
             stuckChildren: try FieldReader.list(raw.pointee.n_stuck_children, raw.pointee.stuck_children) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunWait.stuck_children") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.reason = .init(rawValue: .init(truncatingIfNeeded: self.reason.rawValue))
-        raw.pointee.is_stuck = self.isStuck ? 1 : 0
-        raw.pointee.summary = writer.text(self.summary)
-        raw.pointee.remedy = writer.text(self.remedy)
-        raw.pointee.since_milliseconds = self.sinceMilliseconds
-        raw.pointee.until_milliseconds = self.untilMilliseconds
-        raw.pointee.attempt = self.attempt
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.query = writer.text(self.query)
-        raw.pointee.n_stuck_children = self.stuckChildren.count
-        raw.pointee.stuck_children = writer.list(self.stuckChildren) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.stuckChildren.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
+        if !self.query.isEmpty { writer.text(12, self.query) }
+        if !self.taskQueue.isEmpty { writer.text(11, self.taskQueue) }
+        if !self.activityID.isEmpty { writer.text(10, self.activityID) }
+        if self.attempt != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.untilMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.untilMilliseconds)) }
+        if self.sinceMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.sinceMilliseconds)) }
+        if !self.remedy.isEmpty { writer.text(6, self.remedy) }
+        if !self.summary.isEmpty { writer.text(5, self.summary) }
+        if self.isStuck { writer.varint(4, self.isStuck ? 1 : 0) }
+        if self.reason.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.reason.rawValue)) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -922,7 +909,7 @@ extension StuckChild: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -933,12 +920,12 @@ extension StuckChild: ProtobufMessage {
             remedy: try FieldReader.text(raw.pointee.remedy, "raftoral.StuckChild.remedy"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.reason = .init(rawValue: .init(truncatingIfNeeded: self.reason.rawValue))
-        raw.pointee.summary = writer.text(self.summary)
-        raw.pointee.remedy = writer.text(self.remedy)
+    public func write(to writer: inout FieldWriter) {
+        if !self.remedy.isEmpty { writer.text(6, self.remedy) }
+        if !self.summary.isEmpty { writer.text(5, self.summary) }
+        if self.reason.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.reason.rawValue)) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -961,15 +948,15 @@ extension ListQueuesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListQueuesRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -999,7 +986,7 @@ extension ListQueuesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1009,12 +996,11 @@ extension ListQueuesResponse: ProtobufMessage {
             learnsAboutWorkers: raw.pointee.learns_about_workers != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_queues = self.queues.count
-        raw.pointee.queues = writer.list(self.queues) { element in writer.present(element) }
-        raw.pointee.omitted_count = self.omittedCount
-        raw.pointee.now_milliseconds = self.nowMilliseconds
-        raw.pointee.learns_about_workers = self.learnsAboutWorkers ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.learnsAboutWorkers { writer.varint(4, self.learnsAboutWorkers ? 1 : 0) }
+        if self.nowMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.nowMilliseconds)) }
+        if self.omittedCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.omittedCount)) }
+        for element in self.queues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1061,7 +1047,7 @@ extension QueueReport: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1077,18 +1063,17 @@ extension QueueReport: ProtobufMessage {
             workerCount: raw.pointee.worker_count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.is_for_activities = self.isForActivities ? 1 : 0
-        raw.pointee.backlog_count = self.backlogCount
-        raw.pointee.oldest_milliseconds = self.oldestMilliseconds
-        raw.pointee.dispatch_rate = self.dispatchRate
-        raw.pointee.n_pollers = self.pollers.count
-        raw.pointee.pollers = writer.list(self.pollers) { element in writer.present(element) }
-        raw.pointee.problem = .init(rawValue: .init(truncatingIfNeeded: self.problem.rawValue))
-        raw.pointee.similar_task_queue = writer.text(self.similarTaskQueue)
-        raw.pointee.holds_tasks_back = self.holdsTasksBack ? 1 : 0
-        raw.pointee.worker_count = self.workerCount
+    public func write(to writer: inout FieldWriter) {
+        if self.workerCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.workerCount)) }
+        if self.holdsTasksBack { writer.varint(9, self.holdsTasksBack ? 1 : 0) }
+        if !self.similarTaskQueue.isEmpty { writer.text(8, self.similarTaskQueue) }
+        if self.problem.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.problem.rawValue)) }
+        for element in self.pollers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if self.dispatchRate != 0 { writer.fixed64(5, self.dispatchRate.bitPattern) }
+        if self.oldestMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.oldestMilliseconds)) }
+        if self.backlogCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.backlogCount)) }
+        if self.isForActivities { writer.varint(2, self.isForActivities ? 1 : 0) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -1113,7 +1098,7 @@ extension QueuePoller: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1121,9 +1106,9 @@ extension QueuePoller: ProtobufMessage {
             lastPollMilliseconds: raw.pointee.last_poll_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.last_poll_milliseconds = self.lastPollMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.lastPollMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.lastPollMilliseconds)) }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -1147,15 +1132,15 @@ extension GetPollersRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             detailedNamespace: try FieldReader.text(raw.pointee.detailed_namespace, "raftoral.GetPollersRequest.detailed_namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.detailed_namespace = writer.text(self.detailedNamespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.detailedNamespace.isEmpty { writer.text(1, self.detailedNamespace) }
     }
 }
 
@@ -1183,7 +1168,7 @@ extension GetPollersResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1192,11 +1177,10 @@ extension GetPollersResponse: ProtobufMessage {
             nowMilliseconds: raw.pointee.now_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_queues = self.queues.count
-        raw.pointee.queues = writer.list(self.queues) { element in writer.present(element) }
-        raw.pointee.is_complete = self.isComplete ? 1 : 0
-        raw.pointee.now_milliseconds = self.nowMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.nowMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.nowMilliseconds)) }
+        if self.isComplete { writer.varint(2, self.isComplete ? 1 : 0) }
+        for element in self.queues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1225,7 +1209,7 @@ extension PolledQueue: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1234,10 +1218,10 @@ extension PolledQueue: ProtobufMessage {
             versions: try FieldReader.message(raw.pointee.versions))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_number = self.namespaceNumber
-        raw.pointee.report = writer.present(self.report)
-        raw.pointee.versions = writer.message(self.versions)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.versions { do { let mark = writer.count; value.write(to: &writer); writer.header(60, since: mark) } }
+        do { let mark = writer.count; self.report.write(to: &writer); writer.header(2, since: mark) }
+        if self.namespaceNumber != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespaceNumber)) }
     }
 }
 
@@ -1273,7 +1257,7 @@ extension QueueVersions: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1285,15 +1269,13 @@ extension QueueVersions: ProtobufMessage {
             percentage: raw.pointee.percentage)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_members = self.members.count
-        raw.pointee.members = writer.list(self.members) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.n_polled = self.polled.count
-        raw.pointee.polled = writer.list(self.polled) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.current = writer.text(self.current)
-        raw.pointee.is_ramping = self.isRamping ? 1 : 0
-        raw.pointee.ramping = writer.text(self.ramping)
-        raw.pointee.percentage = self.percentage
+    public func write(to writer: inout FieldWriter) {
+        if self.percentage != 0 { writer.fixed64(6, self.percentage.bitPattern) }
+        if !self.ramping.isEmpty { writer.text(5, self.ramping) }
+        if self.isRamping { writer.varint(4, self.isRamping ? 1 : 0) }
+        if !self.current.isEmpty { writer.text(3, self.current) }
+        for element in self.polled.reversed() { writer.text(2, element) }
+        for element in self.members.reversed() { writer.text(1, element) }
     }
 }
 
@@ -1313,13 +1295,13 @@ extension GetNodeReportRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -1352,7 +1334,7 @@ extension GetNodeReportResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1364,13 +1346,13 @@ extension GetNodeReportResponse: ProtobufMessage {
             diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.GetNodeReportResponse.disk_problem"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.facts = writer.message(self.facts)
-        raw.pointee.applied_index = self.appliedIndex.rawValue
-        raw.pointee.disk_problem = writer.text(self.diskProblem)
+    public func write(to writer: inout FieldWriter) {
+        if !self.diskProblem.isEmpty { writer.text(6, self.diskProblem) }
+        if self.appliedIndex.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
+        if let value = self.facts { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.version.isEmpty { writer.text(3, self.version) }
+        if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 

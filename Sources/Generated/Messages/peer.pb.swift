@@ -19,11 +19,11 @@ extension Entry: ProtobufMapped {
             data: FieldReader.bytes(raw.pointee.data))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.term = self.term.rawValue
-        raw.pointee.index = self.index.rawValue
-        raw.pointee.kind = FieldWriter.code(self.kind)
-        raw.pointee.data = writer.bytes(self.data)
+    public func write(to writer: inout FieldWriter) {
+        if !self.data.isEmpty { writer.bytes(4, self.data) }
+        if self.kind.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
+        if self.index.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.index.rawValue)) }
+        if self.term.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.term.rawValue)) }
     }
 }
 
@@ -40,16 +40,12 @@ extension ConfState: ProtobufMapped {
             autoLeave: raw.pointee.auto_leave != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_voters = self.voters.count
-        raw.pointee.voters = writer.list(self.voters) { element in element.rawValue }
-        raw.pointee.n_learners = self.learners.count
-        raw.pointee.learners = writer.list(self.learners) { element in element.rawValue }
-        raw.pointee.n_voters_outgoing = self.votersOutgoing.count
-        raw.pointee.voters_outgoing = writer.list(self.votersOutgoing) { element in element.rawValue }
-        raw.pointee.n_learners_next = self.learnersNext.count
-        raw.pointee.learners_next = writer.list(self.learnersNext) { element in element.rawValue }
-        raw.pointee.auto_leave = self.autoLeave ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.autoLeave { writer.varint(5, self.autoLeave ? 1 : 0) }
+        if !self.learnersNext.isEmpty { let mark = writer.count; for element in self.learnersNext.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
+        if !self.votersOutgoing.isEmpty { let mark = writer.count; for element in self.votersOutgoing.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(3, since: mark) }
+        if !self.learners.isEmpty { let mark = writer.count; for element in self.learners.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(2, since: mark) }
+        if !self.voters.isEmpty { let mark = writer.count; for element in self.voters.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(1, since: mark) }
     }
 }
 
@@ -64,10 +60,10 @@ extension SnapshotMetadata: ProtobufMapped {
             confState: try FieldReader.messageOrBlank(raw.pointee.conf_state))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.index = self.index.rawValue
-        raw.pointee.term = self.term.rawValue
-        raw.pointee.conf_state = writer.present(self.confState)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.confState.write(to: &writer); writer.header(3, since: mark) }
+        if self.term.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.term.rawValue)) }
+        if self.index.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.index.rawValue)) }
     }
 }
 
@@ -81,9 +77,9 @@ extension Snapshot: ProtobufMapped {
             data: FieldReader.bytes(raw.pointee.data))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.metadata = writer.present(self.metadata)
-        raw.pointee.data = writer.bytes(self.data)
+    public func write(to writer: inout FieldWriter) {
+        if !self.data.isEmpty { writer.bytes(2, self.data) }
+        do { let mark = writer.count; self.metadata.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -116,7 +112,7 @@ extension PeerMessage: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -126,23 +122,22 @@ extension PeerMessage: ProtobufMessage {
             snapshotPartCount: raw.pointee.snapshot_part_count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.group_id = self.group.rawValue
-        raw.pointee.kind = FieldWriter.code(self.message.kind)
-        raw.pointee.to = self.message.to.rawValue
-        raw.pointee.from = self.message.from.rawValue
-        raw.pointee.term = self.message.term.rawValue
-        raw.pointee.log_term = self.message.logTerm.rawValue
-        raw.pointee.index = self.message.index.rawValue
-        raw.pointee.n_entries = self.message.entries.count
-        raw.pointee.entries = writer.list(self.message.entries) { element in writer.present(element) }
-        raw.pointee.commit = self.message.commit.rawValue
-        raw.pointee.vote = self.message.vote.rawValue
-        raw.pointee.snapshot = writer.message(self.message.snapshot)
-        raw.pointee.reject = self.message.reject ? 1 : 0
-        raw.pointee.reject_hint = self.message.rejectHint.rawValue
-        raw.pointee.context = writer.bytes(self.message.context)
-        raw.pointee.snapshot_part = self.snapshotPart
-        raw.pointee.snapshot_part_count = self.snapshotPartCount
+    public func write(to writer: inout FieldWriter) {
+        if self.snapshotPartCount != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.snapshotPartCount)) }
+        if self.snapshotPart != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.snapshotPart)) }
+        if !self.message.context.isEmpty { writer.bytes(14, self.message.context) }
+        if self.message.rejectHint.rawValue != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.message.rejectHint.rawValue)) }
+        if self.message.reject { writer.varint(12, self.message.reject ? 1 : 0) }
+        if let value = self.message.snapshot { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if self.message.vote.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.message.vote.rawValue)) }
+        if self.message.commit.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.message.commit.rawValue)) }
+        for element in self.message.entries.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
+        if self.message.index.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.message.index.rawValue)) }
+        if self.message.logTerm.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.message.logTerm.rawValue)) }
+        if self.message.term.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.message.term.rawValue)) }
+        if self.message.from.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.message.from.rawValue)) }
+        if self.message.to.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.message.to.rawValue)) }
+        if self.message.kind.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.message.kind.rawValue)) }
+        if self.group.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.group.rawValue)) }
     }
 }

@@ -117,7 +117,7 @@ extension RunNexusTaskRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -127,11 +127,11 @@ extension RunNexusTaskRequest: ProtobufMessage {
             timeoutMilliseconds: raw.pointee.timeout_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.target_namespace = writer.text(self.targetNamespace)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.request = writer.bytes(self.request)
-        raw.pointee.timeout_milliseconds = self.timeoutMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.timeoutMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.timeoutMilliseconds)) }
+        if !self.request.isEmpty { writer.bytes(3, self.request) }
+        if !self.taskQueue.isEmpty { writer.text(2, self.taskQueue) }
+        if !self.targetNamespace.isEmpty { writer.text(1, self.targetNamespace) }
     }
 }
 
@@ -155,15 +155,15 @@ extension RunNexusTaskResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             outcome: FieldReader.bytes(raw.pointee.outcome))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.outcome = writer.bytes(self.outcome)
+    public func write(to writer: inout FieldWriter) {
+        if !self.outcome.isEmpty { writer.bytes(1, self.outcome) }
     }
 }
 
@@ -195,7 +195,7 @@ extension ForwardedCall: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -205,11 +205,11 @@ extension ForwardedCall: ProtobufMessage {
             copy: raw.pointee.copy)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.method = writer.text(self.method)
-        raw.pointee.request = writer.bytes(self.request)
-        raw.pointee.call_id = writer.text(self.callID)
-        raw.pointee.copy = self.copy
+    public func write(to writer: inout FieldWriter) {
+        if self.copy != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.copy)) }
+        if !self.callID.isEmpty { writer.text(3, self.callID) }
+        if !self.request.isEmpty { writer.bytes(2, self.request) }
+        if !self.method.isEmpty { writer.text(1, self.method) }
     }
 }
 
@@ -240,7 +240,7 @@ extension ForwardedAnswer: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -250,11 +250,11 @@ extension ForwardedAnswer: ProtobufMessage {
             details: FieldReader.bytes(raw.pointee.details))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.response = writer.bytes(self.response)
-        raw.pointee.code = self.code
-        raw.pointee.message = writer.text(self.message)
-        raw.pointee.details = writer.bytes(self.details)
+    public func write(to writer: inout FieldWriter) {
+        if !self.details.isEmpty { writer.bytes(4, self.details) }
+        if !self.message.isEmpty { writer.text(3, self.message) }
+        if self.code != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.code)) }
+        if !self.response.isEmpty { writer.bytes(1, self.response) }
     }
 }
 
@@ -287,7 +287,7 @@ extension NodeInstance: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -297,12 +297,11 @@ extension NodeInstance: ProtobufMessage {
             positions: try FieldReader.list(raw.pointee.n_positions, raw.pointee.positions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.NodeInstance.positions") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.incarnation = self.incarnation.rawValue
-        raw.pointee.token = self.token
-        raw.pointee.n_positions = self.positions.count
-        raw.pointee.positions = writer.list(self.positions) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.positions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        if self.token != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.token)) }
+        if self.incarnation.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.incarnation.rawValue)) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -327,7 +326,7 @@ extension GroupPosition: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -335,9 +334,9 @@ extension GroupPosition: ProtobufMessage {
             index: try FieldReader.identifier(raw.pointee.index, "raftoral.GroupPosition.index"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.group_id = self.groupID.rawValue
-        raw.pointee.index = self.index.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.index.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.index.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }
 
@@ -363,7 +362,7 @@ extension HandshakeRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -371,9 +370,9 @@ extension HandshakeRequest: ProtobufMessage {
             instance: try FieldReader.messageOrBlank(raw.pointee.instance))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.instance = writer.present(self.instance)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.instance.write(to: &writer); writer.header(2, since: mark) }
+        if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
     }
 }
 
@@ -399,7 +398,7 @@ extension HandshakeResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -407,9 +406,9 @@ extension HandshakeResponse: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.HandshakeResponse.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.verdict = .init(rawValue: FieldWriter.code(self.verdict))
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if self.verdict.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.verdict.rawValue)) }
     }
 }
 
@@ -435,7 +434,7 @@ extension InstanceReport: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -443,10 +442,9 @@ extension InstanceReport: ProtobufMessage {
             instances: try FieldReader.list(raw.pointee.n_instances, raw.pointee.instances) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.InstanceReport.instances") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.n_instances = self.instances.count
-        raw.pointee.instances = writer.list(self.instances) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.instances.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
     }
 }
 
@@ -477,7 +475,7 @@ extension ReadImageRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -487,11 +485,11 @@ extension ReadImageRequest: ProtobufMessage {
             fromNodeID: try FieldReader.identifier(raw.pointee.from_node_id, "raftoral.ReadImageRequest.from_node_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.group_id = self.groupID.rawValue
-        raw.pointee.image_id = self.imageID
-        raw.pointee.offset = self.offset
-        raw.pointee.from_node_id = self.fromNodeID.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.fromNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.fromNodeID.rawValue)) }
+        if self.offset != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.offset)) }
+        if self.imageID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.imageID)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }
 
@@ -519,7 +517,7 @@ extension ReadImageResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -527,9 +525,9 @@ extension ReadImageResponse: ProtobufMessage {
             checksum: raw.pointee.checksum)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.data = writer.bytes(self.data)
-        raw.pointee.checksum = self.checksum
+    public func write(to writer: inout FieldWriter) {
+        if self.checksum != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.checksum)) }
+        if !self.data.isEmpty { writer.bytes(1, self.data) }
     }
 }
 
@@ -580,7 +578,7 @@ extension RaftEnvelope: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -596,17 +594,17 @@ extension RaftEnvelope: ProtobufMessage {
             diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.RaftMessage.disk_problem"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.raft_message = writer.bytes(self.raftMessage)
-        raw.pointee.command = writer.message(self.command)
-        raw.pointee.group_id = self.groupID.rawValue
-        raw.pointee.origin = writer.message(self.origin)
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.from_node_id = self.fromNodeID.rawValue
-        raw.pointee.to_node_id = self.toNodeID.rawValue
-        raw.pointee.disk = self.disk
-        raw.pointee.clock_milliseconds = self.clockMilliseconds
-        raw.pointee.disk_problem = writer.text(self.diskProblem)
+    public func write(to writer: inout FieldWriter) {
+        if !self.diskProblem.isEmpty { writer.text(12, self.diskProblem) }
+        if self.clockMilliseconds != 0 { writer.varint(9, UInt64(bitPattern: (self.clockMilliseconds << 1) ^ (self.clockMilliseconds >> 63))) }
+        if self.disk != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.disk)) }
+        if self.toNodeID.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.toNodeID.rawValue)) }
+        if self.fromNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.fromNodeID.rawValue)) }
+        if !self.clusterID.isEmpty { writer.text(5, self.clusterID) }
+        if let value = self.origin { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.groupID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+        if let value = self.command { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.raftMessage.isEmpty { writer.bytes(1, self.raftMessage) }
     }
 }
 
@@ -632,7 +630,7 @@ extension MessageResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -640,9 +638,9 @@ extension MessageResponse: ProtobufMessage {
             error: try FieldReader.text(raw.pointee.error, "raftoral.MessageResponse.error"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.success = self.success ? 1 : 0
-        raw.pointee.error = writer.text(self.error)
+    public func write(to writer: inout FieldWriter) {
+        if !self.error.isEmpty { writer.text(2, self.error) }
+        if self.success { writer.varint(1, self.success ? 1 : 0) }
     }
 }
 
@@ -657,10 +655,10 @@ extension ProposalID: ProtobufMapped {
             sequence: raw.pointee.sequence)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.node.rawValue
-        raw.pointee.incarnation = self.incarnation.rawValue
-        raw.pointee.sequence = self.sequence
+    public func write(to writer: inout FieldWriter) {
+        if self.sequence != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.sequence)) }
+        if self.incarnation.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.incarnation.rawValue)) }
+        if self.node.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.node.rawValue)) }
     }
 }
 
@@ -681,13 +679,13 @@ extension DiscoveryRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -727,7 +725,7 @@ extension DiscoveryResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -740,19 +738,19 @@ extension DiscoveryResponse: ProtobufMessage {
             leaderAddress: try FieldReader.text(raw.pointee.leader_address, "raftoral.DiscoveryResponse.leader_address"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.role = .init(rawValue: FieldWriter.code(self.role))
-        raw.pointee.highest_known_node_id = self.highestKnownNodeID.rawValue
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.leader_node_id = self.leaderNodeID.rawValue
-        raw.pointee.leader_address = writer.text(self.leaderAddress)
+    public func write(to writer: inout FieldWriter) {
+        if !self.leaderAddress.isEmpty { writer.text(7, self.leaderAddress) }
+        if self.leaderNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
+        if !self.clusterID.isEmpty { writer.text(5, self.clusterID) }
+        if !self.address.isEmpty { writer.text(4, self.address) }
+        if self.highestKnownNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.highestKnownNodeID.rawValue)) }
+        if self.role.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.role.rawValue)) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
 /// What one group's workflow machine applies, in log order.
-public enum Command: WireMessage {
+public indirect enum Command: WireMessage {
     case start(Command.Start)
     case end(Command.End)
     case checkpoint(Command.Checkpoint)
@@ -783,7 +781,7 @@ extension Command: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         switch raw.pointee.command_case.rawValue {
@@ -805,50 +803,22 @@ extension Command: ProtobufMessage {
         }
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
         switch self {
-        case .start(let value):
-            raw.pointee.command_case.rawValue = 1
-            raw.pointee.start = writer.present(value)
-        case .end(let value):
-            raw.pointee.command_case.rawValue = 2
-            raw.pointee.end = writer.present(value)
-        case .checkpoint(let value):
-            raw.pointee.command_case.rawValue = 3
-            raw.pointee.checkpoint = writer.present(value)
-        case .ownerChange(let value):
-            raw.pointee.command_case.rawValue = 4
-            raw.pointee.owner_change = writer.present(value)
-        case .timerStart(let value):
-            raw.pointee.command_case.rawValue = 5
-            raw.pointee.timer_start = writer.present(value)
-        case .timerFire(let value):
-            raw.pointee.command_case.rawValue = 6
-            raw.pointee.timer_fire = writer.present(value)
-        case .variablePut(let value):
-            raw.pointee.command_case.rawValue = 7
-            raw.pointee.variable_put = writer.present(value)
-        case .variableCompareAndSwap(let value):
-            raw.pointee.command_case.rawValue = 8
-            raw.pointee.variable_compare_and_swap = writer.present(value)
-        case .variableDelete(let value):
-            raw.pointee.command_case.rawValue = 9
-            raw.pointee.variable_delete = writer.present(value)
-        case .stall(let value):
-            raw.pointee.command_case.rawValue = 10
-            raw.pointee.stall = writer.present(value)
-        case .settings(let value):
-            raw.pointee.command_case.rawValue = 11
-            raw.pointee.settings = writer.present(value)
-        case .execution(let value):
-            raw.pointee.command_case.rawValue = 12
-            raw.pointee.execution = writer.present(value)
-        case .signalWait(let value):
-            raw.pointee.command_case.rawValue = 13
-            raw.pointee.signal_wait = writer.present(value)
-        case .delegation(let value):
-            raw.pointee.command_case.rawValue = 14
-            raw.pointee.delegation = writer.present(value)
+        case .delegation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
+        case .signalWait(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) }
+        case .execution(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) }
+        case .settings(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) }
+        case .stall(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
+        case .variableDelete(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
+        case .variableCompareAndSwap(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
+        case .variablePut(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
+        case .timerFire(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .timerStart(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .ownerChange(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
+        case .checkpoint(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        case .end(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .start(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
         }
     }
 }
@@ -882,11 +852,10 @@ extension Command.Execution: ProtobufMapped {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ExecutionInput.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.command = writer.bytes(self.command)
-        raw.pointee.n_offers = self.offers.count
-        raw.pointee.offers = writer.list(self.offers) { element in writer.bytes(element) }
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(3, self.namespace) }
+        for element in self.offers.reversed() { writer.bytes(2, element) }
+        if !self.command.isEmpty { writer.bytes(1, self.command) }
     }
 }
 
@@ -940,18 +909,18 @@ extension Command.Start: ProtobufMapped {
             options: try FieldReader.message(raw.pointee.options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.workflow_type = writer.text(self.type)
-        raw.pointee.version = self.version
-        raw.pointee.input = writer.present(self.input)
-        raw.pointee.owner_node_id = self.owner.rawValue
-        raw.pointee.owner_incarnation = self.ownerIncarnation.rawValue
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.traceparent = writer.text((self.trace?.traceparent ?? ""))
-        raw.pointee.tracestate = writer.text((self.trace?.tracestate ?? ""))
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.options = writer.message(self.options)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(10, self.namespace) }
+        if !(self.trace?.tracestate ?? "").isEmpty { writer.text(9, (self.trace?.tracestate ?? "")) }
+        if !(self.trace?.traceparent ?? "").isEmpty { writer.text(8, (self.trace?.traceparent ?? "")) }
+        if !self.requestID.isEmpty { writer.text(7, self.requestID) }
+        if self.ownerIncarnation.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.ownerIncarnation.rawValue)) }
+        if self.owner.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
+        do { let mark = writer.count; self.input.write(to: &writer); writer.header(4, since: mark) }
+        if self.version != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.type.isEmpty { writer.text(2, self.type) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -992,13 +961,13 @@ extension Command.End: ProtobufMapped {
             next: try FieldReader.message(raw.pointee.next))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.run)
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.status = .init(rawValue: FieldWriter.code(self.status))
-        raw.pointee.result = writer.message(self.result)
-        raw.pointee.failure = writer.text(self.failure)
-        raw.pointee.next = writer.message(self.next)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.next { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.failure.isEmpty { writer.text(6, self.failure) }
+        if let value = self.result { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if self.epoch.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(2, self.run)
     }
 }
 
@@ -1029,7 +998,7 @@ extension NextRun: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1039,12 +1008,11 @@ extension NextRun: ProtobufMessage {
             unreadPositions: FieldReader.numbers(raw.pointee.n_unread_positions, raw.pointee.unread_positions))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_type = writer.text(self.type)
-        raw.pointee.version = self.version
-        raw.pointee.input = writer.message(self.input)
-        raw.pointee.n_unread_positions = self.unreadPositions.count
-        raw.pointee.unread_positions = writer.numbers(self.unreadPositions)
+    public func write(to writer: inout FieldWriter) {
+        if !self.unreadPositions.isEmpty { let mark = writer.count; for element in self.unreadPositions.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
+        if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
     }
 }
 
@@ -1091,15 +1059,15 @@ extension Command.Checkpoint: ProtobufMapped {
             attempt: raw.pointee.attempt)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.run)
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.position = self.position
-        raw.pointee.kind = .init(rawValue: FieldWriter.code(self.kind))
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.value = writer.message(self.value)
-        raw.pointee.failure = writer.text(self.failure)
-        raw.pointee.attempt = self.attempt
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.text(9, self.failure) }
+        if self.attempt != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.kind.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
+        if self.position != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.position)) }
+        if self.epoch.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(4, self.run)
+        if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.key.isEmpty { writer.text(2, self.key) }
     }
 }
 
@@ -1138,13 +1106,13 @@ extension Command.OwnerChange: ProtobufMapped {
             epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.OwnerChange.epoch"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.run)
-        raw.pointee.old_owner_node_id = self.oldOwner.rawValue
-        raw.pointee.new_owner_node_id = self.newOwner.rawValue
-        raw.pointee.new_owner_incarnation = self.newOwnerIncarnation.rawValue
-        raw.pointee.reason = .init(rawValue: FieldWriter.code(self.reason))
-        raw.pointee.epoch = self.epoch.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.newOwnerIncarnation.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.newOwnerIncarnation.rawValue)) }
+        if self.epoch.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(5, self.run)
+        if self.reason.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.reason.rawValue)) }
+        if self.newOwner.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.newOwner.rawValue)) }
+        if self.oldOwner.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.oldOwner.rawValue)) }
     }
 }
 
@@ -1180,12 +1148,12 @@ extension Command.TimerStart: ProtobufMapped {
             durationMilliseconds: raw.pointee.duration_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.run)
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.position = self.position
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.duration_milliseconds = self.durationMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.durationMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
+        if !self.key.isEmpty { writer.text(5, self.key) }
+        if self.position != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.position)) }
+        if self.epoch.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(2, self.run)
     }
 }
 
@@ -1211,9 +1179,9 @@ extension Command.TimerFire: ProtobufMapped {
             position: raw.pointee.position)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.run)
-        raw.pointee.position = self.position
+    public func write(to writer: inout FieldWriter) {
+        if self.position != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.position)) }
+        writer.run(1, self.run)
     }
 }
 
@@ -1255,13 +1223,13 @@ extension Command.SignalWait: ProtobufMapped {
             isUpdate: raw.pointee.is_update != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.run)
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.position = self.position
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.duration_milliseconds = self.durationMilliseconds
-        raw.pointee.is_update = self.isUpdate ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isUpdate { writer.varint(6, self.isUpdate ? 1 : 0) }
+        if self.durationMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
+        if !self.key.isEmpty { writer.text(4, self.key) }
+        if self.position != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.position)) }
+        if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(1, self.run)
     }
 }
 
@@ -1347,25 +1315,25 @@ extension Command.Delegation: ProtobufMapped {
             isSignal: raw.pointee.is_signal != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.run)
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.position = self.position
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.type = writer.text(self.type)
-        raw.pointee.version = self.version
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.input = writer.message(self.input)
-        raw.pointee.attempt_milliseconds = self.attemptMilliseconds
-        raw.pointee.attempt_count_max = self.attemptCountMax
-        raw.pointee.initial_backoff_milliseconds = self.initialBackoffMilliseconds
-        raw.pointee.backoff_factor = self.backoffFactor
-        raw.pointee.backoff_milliseconds_max = self.backoffMillisecondsMax
-        raw.pointee.total_milliseconds = self.totalMilliseconds
-        raw.pointee.heartbeat_milliseconds = self.heartbeatMilliseconds
-        raw.pointee.parent_end = .init(rawValue: .init(truncatingIfNeeded: self.parentEnd.rawValue))
-        raw.pointee.is_signal = self.isSignal ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isSignal { writer.varint(18, self.isSignal ? 1 : 0) }
+        if self.parentEnd.rawValue != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.parentEnd.rawValue)) }
+        if self.heartbeatMilliseconds != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.heartbeatMilliseconds)) }
+        if self.totalMilliseconds != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.totalMilliseconds)) }
+        if self.backoffMillisecondsMax != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.backoffMillisecondsMax)) }
+        if self.backoffFactor != 0 { writer.fixed64(13, self.backoffFactor.bitPattern) }
+        if self.initialBackoffMilliseconds != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.initialBackoffMilliseconds)) }
+        if self.attemptCountMax != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.attemptCountMax)) }
+        if self.attemptMilliseconds != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.attemptMilliseconds)) }
+        if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if !self.taskQueue.isEmpty { writer.text(8, self.taskQueue) }
+        if self.version != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.type.isEmpty { writer.text(6, self.type) }
+        if !self.workflowID.isEmpty { writer.text(5, self.workflowID) }
+        if !self.key.isEmpty { writer.text(4, self.key) }
+        if self.position != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.position)) }
+        if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(1, self.run)
     }
 }
 
@@ -1395,10 +1363,10 @@ extension Command.Stall: ProtobufMapped {
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.RunStall.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.run)
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        writer.run(1, self.run)
     }
 }
 
@@ -1422,8 +1390,8 @@ extension Command.Settings: ProtobufMapped {
             encoded: FieldReader.bytes(raw.pointee.settings))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.settings = writer.bytes(self.encoded)
+    public func write(to writer: inout FieldWriter) {
+        if !self.encoded.isEmpty { writer.bytes(1, self.encoded) }
     }
 }
 
@@ -1437,9 +1405,9 @@ extension Payload: ProtobufMapped {
             data: FieldReader.bytes(raw.pointee.data))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.encoding = writer.text(self.encoding)
-        raw.pointee.data = writer.bytes(self.data)
+    public func write(to writer: inout FieldWriter) {
+        if !self.data.isEmpty { writer.bytes(2, self.data) }
+        if !self.encoding.isEmpty { writer.text(1, self.encoding) }
     }
 }
 
@@ -1480,7 +1448,7 @@ extension StartWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1493,14 +1461,14 @@ extension StartWorkflowRequest: ProtobufMessage {
             options: try FieldReader.message(raw.pointee.options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.workflow_type = writer.text(self.type)
-        raw.pointee.version = self.version
-        raw.pointee.input = writer.message(self.input)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.options = writer.message(self.options)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(6, self.namespace) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.version != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.type.isEmpty { writer.text(2, self.type) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -1548,7 +1516,7 @@ extension RunOptions: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1564,19 +1532,17 @@ extension RunOptions: ProtobufMessage {
             fairnessWeight: raw.pointee.fairness_weight)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.timeout_milliseconds = self.timeoutMilliseconds
-        raw.pointee.run_timeout_milliseconds = self.runTimeoutMilliseconds
-        raw.pointee.delay_milliseconds = self.delayMilliseconds
-        raw.pointee.id_reuse = .init(rawValue: .init(truncatingIfNeeded: self.idReuse.rawValue))
-        raw.pointee.id_conflict = .init(rawValue: .init(truncatingIfNeeded: self.idConflict.rawValue))
-        raw.pointee.n_memo = self.memo.count
-        raw.pointee.memo = writer.map(self.memo, FieldWriter.precedes) { (entry, key, value) in raftoral__run_options__memo_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
-        raw.pointee.n_search_attributes = self.searchAttributes.count
-        raw.pointee.search_attributes = writer.map(self.searchAttributes, FieldWriter.precedes) { (entry, key, value) in raftoral__run_options__search_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
-        raw.pointee.priority_key = self.priorityKey
-        raw.pointee.fairness_key = writer.text(self.fairnessKey)
-        raw.pointee.fairness_weight = self.fairnessWeight
+    public func write(to writer: inout FieldWriter) {
+        if self.fairnessWeight != 0 { writer.fixed32(10, self.fairnessWeight.bitPattern) }
+        if !self.fairnessKey.isEmpty { writer.text(9, self.fairnessKey) }
+        if self.priorityKey != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.priorityKey)) }
+        if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(7, since: entry) } }
+        if !self.memo.isEmpty { for (key, element) in FieldWriter.descending(self.memo) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
+        if self.idConflict.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.idConflict.rawValue)) }
+        if self.idReuse.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.idReuse.rawValue)) }
+        if self.delayMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.delayMilliseconds)) }
+        if self.runTimeoutMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.runTimeoutMilliseconds)) }
+        if self.timeoutMilliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.timeoutMilliseconds)) }
     }
 }
 
@@ -1602,7 +1568,7 @@ extension StartWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1610,9 +1576,9 @@ extension StartWorkflowResponse: ProtobufMessage {
             runID: try FieldReader.run(raw.pointee.run_id, "raftoral.StartWorkflowResponse.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.run(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        writer.run(2, self.runID)
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -1642,7 +1608,7 @@ extension GetWorkflowResultRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1651,10 +1617,10 @@ extension GetWorkflowResultRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetWorkflowResultRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(3, self.namespace) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -1683,7 +1649,7 @@ extension GetWorkflowResultResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1692,10 +1658,10 @@ extension GetWorkflowResultResponse: ProtobufMessage {
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.GetWorkflowResultResponse.failure"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.status = .init(rawValue: FieldWriter.code(self.status))
-        raw.pointee.result = writer.message(self.result)
-        raw.pointee.failure = writer.text(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.text(3, self.failure) }
+        if let value = self.result { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.status.rawValue)) }
     }
 }
 
@@ -1728,7 +1694,7 @@ extension DescribeWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1738,11 +1704,11 @@ extension DescribeWorkflowRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DescribeWorkflowRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.stale = self.stale ? 1 : 0
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if self.stale { writer.varint(3, self.stale ? 1 : 0) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -1792,7 +1758,7 @@ extension WorkflowSummary: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1810,19 +1776,19 @@ extension WorkflowSummary: ProtobufMessage {
             isContinued: raw.pointee.is_continued != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.run(self.runID)
-        raw.pointee.workflow_type = writer.text(self.type)
-        raw.pointee.version = self.version
-        raw.pointee.status = .init(rawValue: FieldWriter.code(self.status))
-        raw.pointee.owner_node_id = self.ownerNodeID.rawValue
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.started_milliseconds = self.startedMilliseconds
-        raw.pointee.ended_milliseconds = self.endedMilliseconds
-        raw.pointee.checkpoint_count = self.checkpointCount
-        raw.pointee.stalled = writer.text(self.stalled)
-        raw.pointee.is_continued = self.isContinued ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isContinued { writer.varint(12, self.isContinued ? 1 : 0) }
+        if !self.stalled.isEmpty { writer.text(11, self.stalled) }
+        if self.checkpointCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.checkpointCount)) }
+        if self.endedMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.endedMilliseconds)) }
+        if self.startedMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        if self.epoch.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        if self.ownerNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.ownerNodeID.rawValue)) }
+        if self.status.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if self.version != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.type.isEmpty { writer.text(3, self.type) }
+        writer.run(2, self.runID)
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -1867,7 +1833,7 @@ extension CheckpointSummary: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1883,17 +1849,17 @@ extension CheckpointSummary: ProtobufMessage {
             isPending: raw.pointee.is_pending != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.position = self.position
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.kind = writer.text(self.kind)
-        raw.pointee.value = writer.message(self.value)
-        raw.pointee.failure = writer.text(self.failure)
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.attempt = self.attempt
-        raw.pointee.log_index = self.logIndex.rawValue
-        raw.pointee.recorded_milliseconds = self.recordedMilliseconds
-        raw.pointee.is_pending = self.isPending ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isPending { writer.varint(10, self.isPending ? 1 : 0) }
+        if self.recordedMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.recordedMilliseconds)) }
+        if self.logIndex.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.logIndex.rawValue)) }
+        if self.attempt != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.epoch.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        if !self.failure.isEmpty { writer.text(5, self.failure) }
+        if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.kind.isEmpty { writer.text(3, self.kind) }
+        if !self.key.isEmpty { writer.text(2, self.key) }
+        if self.position != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.position)) }
     }
 }
 
@@ -1937,7 +1903,7 @@ extension DescribeWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1953,21 +1919,18 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.summary = writer.present(self.summary)
-        raw.pointee.input = writer.message(self.input)
-        raw.pointee.result = writer.message(self.result)
-        raw.pointee.failure = writer.text(self.failure)
-        raw.pointee.n_checkpoints = self.checkpoints.count
-        raw.pointee.checkpoints = writer.list(self.checkpoints) { element in writer.present(element) }
-        raw.pointee.traceparent = writer.text((self.trace?.traceparent ?? ""))
-        raw.pointee.tracestate = writer.text((self.trace?.tracestate ?? ""))
-        raw.pointee.cancel_log_index = self.cancelLogIndex.rawValue
-        raw.pointee.cancel_reason = writer.text(self.cancelReason)
-        raw.pointee.n_memo = self.memo.count
-        raw.pointee.memo = writer.map(self.memo, FieldWriter.precedes) { (entry, key, value) in raftoral__describe_workflow_response__memo_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
-        raw.pointee.n_search_attributes = self.searchAttributes.count
-        raw.pointee.search_attributes = writer.map(self.searchAttributes, FieldWriter.precedes) { (entry, key, value) in raftoral__describe_workflow_response__search_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(11, since: entry) } }
+        if !self.memo.isEmpty { for (key, element) in FieldWriter.descending(self.memo) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(10, since: entry) } }
+        if !self.cancelReason.isEmpty { writer.text(9, self.cancelReason) }
+        if self.cancelLogIndex.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.cancelLogIndex.rawValue)) }
+        if !(self.trace?.tracestate ?? "").isEmpty { writer.text(7, (self.trace?.tracestate ?? "")) }
+        if !(self.trace?.traceparent ?? "").isEmpty { writer.text(6, (self.trace?.traceparent ?? "")) }
+        for element in self.checkpoints.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.failure.isEmpty { writer.text(4, self.failure) }
+        if let value = self.result { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        do { let mark = writer.count; self.summary.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2009,7 +1972,7 @@ extension ListWorkflowsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2022,14 +1985,14 @@ extension ListWorkflowsRequest: ProtobufMessage {
             onlyCount: raw.pointee.only_count != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_type = writer.text(self.type)
-        raw.pointee.status = .init(rawValue: FieldWriter.codeIfAny(self.status))
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.page_token = writer.text(self.pageToken)
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.query = writer.text(self.query)
-        raw.pointee.only_count = self.onlyCount ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.onlyCount { writer.varint(7, self.onlyCount ? 1 : 0) }
+        if !self.query.isEmpty { writer.text(6, self.query) }
+        if !self.namespace.isEmpty { writer.text(5, self.namespace) }
+        if !self.pageToken.isEmpty { writer.text(4, self.pageToken) }
+        if self.pageSize != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if let value = self.status { if value.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: value.rawValue)) } }
+        if !self.type.isEmpty { writer.text(1, self.type) }
     }
 }
 
@@ -2059,7 +2022,7 @@ extension ListWorkflowsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2068,11 +2031,10 @@ extension ListWorkflowsResponse: ProtobufMessage {
             count: try FieldReader.message(raw.pointee.count))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_workflows = self.workflows.count
-        raw.pointee.workflows = writer.list(self.workflows) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.text(self.nextPageToken)
-        raw.pointee.count = writer.message(self.count)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.count { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.nextPageToken.isEmpty { writer.text(2, self.nextPageToken) }
+        for element in self.workflows.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -2096,15 +2058,15 @@ extension WorkflowCount: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             total: raw.pointee.total)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.total = self.total
+    public func write(to writer: inout FieldWriter) {
+        if self.total != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.total)) }
     }
 }
 
@@ -2137,7 +2099,7 @@ extension TerminateWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2147,11 +2109,11 @@ extension TerminateWorkflowRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.TerminateWorkflowRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -2178,7 +2140,7 @@ extension TerminateWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2186,9 +2148,9 @@ extension TerminateWorkflowResponse: ProtobufMessage {
             status: try FieldReader.code(raw.pointee.status.rawValue, "raftoral.TerminateWorkflowResponse.status"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.runID)
-        raw.pointee.status = .init(rawValue: FieldWriter.code(self.status))
+    public func write(to writer: inout FieldWriter) {
+        if self.status.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        writer.run(1, self.runID)
     }
 }
 
@@ -2217,7 +2179,7 @@ extension DeleteWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2226,10 +2188,10 @@ extension DeleteWorkflowRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DeleteWorkflowRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(3, self.namespace) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -2249,13 +2211,13 @@ extension DeleteWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2289,7 +2251,7 @@ extension RunningLimit: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2300,12 +2262,12 @@ extension RunningLimit: ProtobufMessage {
             perKey: raw.pointee.per_key != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_type = writer.text(self.type)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.count = self.count
-        raw.pointee.attribute = writer.text(self.attribute)
-        raw.pointee.per_key = self.perKey ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.perKey { writer.varint(5, self.perKey ? 1 : 0) }
+        if !self.attribute.isEmpty { writer.text(4, self.attribute) }
+        if self.count != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.count)) }
+        if !self.taskQueue.isEmpty { writer.text(2, self.taskQueue) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
     }
 }
 
@@ -2333,7 +2295,7 @@ extension SetLimitRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2342,10 +2304,10 @@ extension SetLimitRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SetLimitRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.limit = writer.present(self.limit)
-        raw.pointee.removes = self.removes ? 1 : 0
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(3, self.namespace) }
+        if self.removes { writer.varint(2, self.removes ? 1 : 0) }
+        do { let mark = writer.count; self.limit.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2365,13 +2327,13 @@ extension SetLimitResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2395,15 +2357,15 @@ extension ListLimitsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListLimitsRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2426,16 +2388,15 @@ extension ListLimitsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ListLimitsResponse.limits") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_limits = self.limits.count
-        raw.pointee.limits = writer.list(self.limits) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.limits.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -2463,7 +2424,7 @@ extension LimitUsage: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2472,10 +2433,10 @@ extension LimitUsage: ProtobufMessage {
             waitingCount: raw.pointee.waiting_count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.limit = writer.present(self.limit)
-        raw.pointee.running_count = self.runningCount
-        raw.pointee.waiting_count = self.waitingCount
+    public func write(to writer: inout FieldWriter) {
+        if self.waitingCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.waitingCount)) }
+        if self.runningCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.runningCount)) }
+        do { let mark = writer.count; self.limit.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2512,7 +2473,7 @@ extension SignalWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2524,13 +2485,13 @@ extension SignalWorkflowRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SignalWorkflowRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.value = writer.message(self.value)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(6, self.namespace) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.name.isEmpty { writer.text(3, self.name) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -2550,13 +2511,13 @@ extension SignalWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2588,7 +2549,7 @@ extension CancelWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2598,11 +2559,11 @@ extension CancelWorkflowRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CancelWorkflowRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -2622,13 +2583,13 @@ extension CancelWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2661,7 +2622,7 @@ extension GetWorkflowProgressRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2671,11 +2632,11 @@ extension GetWorkflowProgressRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetWorkflowProgressRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.after_log_index = self.afterLogIndex.rawValue
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if self.afterLogIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.afterLogIndex.rawValue)) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -2707,7 +2668,7 @@ extension GetWorkflowProgressResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2717,11 +2678,11 @@ extension GetWorkflowProgressResponse: ProtobufMessage {
             status: try FieldReader.code(raw.pointee.status.rawValue, "raftoral.GetWorkflowProgressResponse.status"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.run(self.runID)
-        raw.pointee.progress = writer.message(self.progress)
-        raw.pointee.log_index = self.logIndex.rawValue
-        raw.pointee.status = .init(rawValue: FieldWriter.code(self.status))
+    public func write(to writer: inout FieldWriter) {
+        if self.status.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if self.logIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.logIndex.rawValue)) }
+        if let value = self.progress { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        writer.run(1, self.runID)
     }
 }
 
@@ -2753,7 +2714,7 @@ extension QueryWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2763,11 +2724,11 @@ extension QueryWorkflowRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.QueryWorkflowRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if !self.name.isEmpty { writer.text(3, self.name) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -2792,15 +2753,15 @@ extension QueryWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             value: try FieldReader.message(raw.pointee.value))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.value = writer.message(self.value)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -2837,7 +2798,7 @@ extension UpdateWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2849,13 +2810,13 @@ extension UpdateWorkflowRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.UpdateWorkflowRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.runIfAny(self.runID)
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.input = writer.message(self.input)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(6, self.namespace) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.name.isEmpty { writer.text(3, self.name) }
+        if let value = self.runID { writer.run(2, value) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -2883,7 +2844,7 @@ extension UpdateWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2891,9 +2852,9 @@ extension UpdateWorkflowResponse: ProtobufMessage {
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.UpdateWorkflowResponse.failure"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.result = writer.message(self.result)
-        raw.pointee.failure = writer.text(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.text(2, self.failure) }
+        if let value = self.result { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -2921,7 +2882,7 @@ extension PutRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2930,10 +2891,10 @@ extension PutRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.PutRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.value = writer.bytes(self.value)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.value.isEmpty { writer.bytes(2, self.value) }
+        if !self.key.isEmpty { writer.text(1, self.key) }
     }
 }
 
@@ -2957,15 +2918,15 @@ extension PutResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             revision: raw.pointee.revision)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.revision = self.revision
+    public func write(to writer: inout FieldWriter) {
+        if self.revision != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.revision)) }
     }
 }
 
@@ -2992,7 +2953,7 @@ extension GetRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3000,9 +2961,9 @@ extension GetRequest: ProtobufMessage {
             stale: raw.pointee.stale != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.stale = self.stale ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.stale { writer.varint(2, self.stale ? 1 : 0) }
+        if !self.key.isEmpty { writer.text(1, self.key) }
     }
 }
 
@@ -3030,7 +2991,7 @@ extension GetResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3039,10 +3000,10 @@ extension GetResponse: ProtobufMessage {
             revision: raw.pointee.revision)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.found = self.found ? 1 : 0
-        raw.pointee.value = writer.bytes(self.value)
-        raw.pointee.revision = self.revision
+    public func write(to writer: inout FieldWriter) {
+        if self.revision != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.revision)) }
+        if !self.value.isEmpty { writer.bytes(2, self.value) }
+        if self.found { writer.varint(1, self.found ? 1 : 0) }
     }
 }
 
@@ -3073,7 +3034,7 @@ extension CompareAndSwapRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3083,11 +3044,11 @@ extension CompareAndSwapRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.CompareAndSwapRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.expected_revision = self.expectedRevision
-        raw.pointee.value = writer.bytes(self.value)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(4, self.requestID) }
+        if !self.value.isEmpty { writer.bytes(3, self.value) }
+        if self.expectedRevision != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.expectedRevision)) }
+        if !self.key.isEmpty { writer.text(1, self.key) }
     }
 }
 
@@ -3114,7 +3075,7 @@ extension CompareAndSwapResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3122,9 +3083,9 @@ extension CompareAndSwapResponse: ProtobufMessage {
             revision: raw.pointee.revision)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.swapped = self.swapped ? 1 : 0
-        raw.pointee.revision = self.revision
+    public func write(to writer: inout FieldWriter) {
+        if self.revision != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.revision)) }
+        if self.swapped { writer.varint(1, self.swapped ? 1 : 0) }
     }
 }
 
@@ -3150,7 +3111,7 @@ extension DeleteRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3158,9 +3119,9 @@ extension DeleteRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.DeleteRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(2, self.requestID) }
+        if !self.key.isEmpty { writer.text(1, self.key) }
     }
 }
 
@@ -3184,15 +3145,15 @@ extension DeleteResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             existed: raw.pointee.existed != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.existed = self.existed ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.existed { writer.varint(1, self.existed ? 1 : 0) }
     }
 }
 
@@ -3213,13 +3174,13 @@ extension UpgradeRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3243,15 +3204,15 @@ extension UpgradeResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             left: raw.pointee.left)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.left = self.left
+    public func write(to writer: inout FieldWriter) {
+        if self.left != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.left)) }
     }
 }
 
@@ -3288,7 +3249,7 @@ extension JoinRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3299,12 +3260,12 @@ extension JoinRequest: ProtobufMessage {
             protocolLevel: raw.pointee.protocol_level)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.highest_known_node_id = self.highestKnownNodeID.rawValue
-        raw.pointee.protocol_level = self.protocolLevel
+    public func write(to writer: inout FieldWriter) {
+        if self.protocolLevel != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        if self.highestKnownNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.highestKnownNodeID.rawValue)) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        if !self.address.isEmpty { writer.text(1, self.address) }
     }
 }
 
@@ -3336,7 +3297,7 @@ extension ClusterMember: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3346,11 +3307,11 @@ extension ClusterMember: ProtobufMessage {
             diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.ClusterMember.disk_problem"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.protocol_level = self.protocolLevel
-        raw.pointee.disk_problem = writer.text(self.diskProblem)
+    public func write(to writer: inout FieldWriter) {
+        if !self.diskProblem.isEmpty { writer.text(12, self.diskProblem) }
+        if self.protocolLevel != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        if !self.address.isEmpty { writer.text(2, self.address) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -3380,7 +3341,7 @@ extension JoinResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3390,13 +3351,11 @@ extension JoinResponse: ProtobufMessage {
             groupIDs: try FieldReader.list(raw.pointee.n_group_ids, raw.pointee.group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.JoinResponse.group_ids") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.n_members = self.members.count
-        raw.pointee.members = writer.list(self.members) { element in writer.present(element) }
-        raw.pointee.n_group_ids = self.groupIDs.count
-        raw.pointee.group_ids = writer.list(self.groupIDs) { element in element.rawValue }
+    public func write(to writer: inout FieldWriter) {
+        if !self.groupIDs.isEmpty { let mark = writer.count; for element in self.groupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
+        for element in self.members.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -3417,13 +3376,13 @@ extension ClusterStatusRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3457,7 +3416,7 @@ extension GroupReplica: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3468,12 +3427,12 @@ extension GroupReplica: ProtobufMessage {
             lastContactMilliseconds: raw.pointee.last_contact_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.voter = self.isVoter ? 1 : 0
-        raw.pointee.match_index = self.matchIndex.rawValue
-        raw.pointee.recently_active = self.isRecentlyActive ? 1 : 0
-        raw.pointee.last_contact_milliseconds = self.lastContactMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.lastContactMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.lastContactMilliseconds)) }
+        if self.isRecentlyActive { writer.varint(4, self.isRecentlyActive ? 1 : 0) }
+        if self.matchIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.matchIndex.rawValue)) }
+        if self.isVoter { writer.varint(2, self.isVoter ? 1 : 0) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -3517,7 +3476,7 @@ extension GroupStatus: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3533,18 +3492,17 @@ extension GroupStatus: ProtobufMessage {
             replicas: try FieldReader.list(raw.pointee.n_replicas, raw.pointee.replicas) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GroupStatus.replicas") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.group_id = self.groupID.rawValue
-        raw.pointee.role = .init(rawValue: FieldWriter.code(self.role))
-        raw.pointee.term = self.term.rawValue
-        raw.pointee.leader_node_id = self.leaderNodeID.rawValue
-        raw.pointee.commit_index = self.commitIndex.rawValue
-        raw.pointee.applied_index = self.appliedIndex.rawValue
-        raw.pointee.first_index = self.firstIndex.rawValue
-        raw.pointee.last_index = self.lastIndex.rawValue
-        raw.pointee.applied_digest = writer.text(self.appliedDigest)
-        raw.pointee.n_replicas = self.replicas.count
-        raw.pointee.replicas = writer.list(self.replicas) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.replicas.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(10, since: mark) } }
+        if !self.appliedDigest.isEmpty { writer.text(9, self.appliedDigest) }
+        if self.lastIndex.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.lastIndex.rawValue)) }
+        if self.firstIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.firstIndex.rawValue)) }
+        if self.appliedIndex.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
+        if self.commitIndex.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.commitIndex.rawValue)) }
+        if self.leaderNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
+        if self.term.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.term.rawValue)) }
+        if self.role.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.role.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }
 
@@ -3581,7 +3539,7 @@ extension ClusterStatusResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3594,16 +3552,14 @@ extension ClusterStatusResponse: ProtobufMessage {
             protocolLevel: raw.pointee.protocol_level)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.n_members = self.members.count
-        raw.pointee.members = writer.list(self.members) { element in writer.present(element) }
-        raw.pointee.n_groups = self.groups.count
-        raw.pointee.groups = writer.list(self.groups) { element in writer.present(element) }
-        raw.pointee.protocol_level = self.protocolLevel
+    public func write(to writer: inout FieldWriter) {
+        if self.protocolLevel != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        for element in self.members.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.version.isEmpty { writer.text(4, self.version) }
+        if !self.address.isEmpty { writer.text(3, self.address) }
+        if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -3636,7 +3592,7 @@ extension RemoveRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3646,11 +3602,11 @@ extension RemoveRequest: ProtobufMessage {
             isOnlyIfSilent: raw.pointee.only_silent != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.force = self.isForced ? 1 : 0
-        raw.pointee.forwarded = self.isForwarded ? 1 : 0
-        raw.pointee.only_silent = self.isOnlyIfSilent ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isOnlyIfSilent { writer.varint(4, self.isOnlyIfSilent ? 1 : 0) }
+        if self.isForwarded { writer.varint(3, self.isForwarded ? 1 : 0) }
+        if self.isForced { writer.varint(2, self.isForced ? 1 : 0) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -3671,13 +3627,13 @@ extension RemoveResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3704,7 +3660,7 @@ extension TransferLeaderRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3712,9 +3668,9 @@ extension TransferLeaderRequest: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.TransferLeaderRequest.node_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.group_id = self.groupID.rawValue
-        raw.pointee.node_id = self.nodeID.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }
 
@@ -3735,13 +3691,13 @@ extension TransferLeaderResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3762,13 +3718,13 @@ extension BeginBackupRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3804,7 +3760,7 @@ extension BeginBackupResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3815,12 +3771,12 @@ extension BeginBackupResponse: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.BeginBackupResponse.node_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.backup_id = self.backupID
-        raw.pointee.byte_count = self.byteCount
-        raw.pointee.checksum = self.checksum
-        raw.pointee.applied_index = self.appliedIndex.rawValue
-        raw.pointee.node_id = self.nodeID.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.nodeID.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        if self.appliedIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
+        if self.checksum != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.checksum)) }
+        if self.byteCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.byteCount)) }
+        if self.backupID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.backupID)) }
     }
 }
 
@@ -3840,13 +3796,13 @@ extension GetBackupProgressRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3872,7 +3828,7 @@ extension GetBackupProgressResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3880,9 +3836,9 @@ extension GetBackupProgressResponse: ProtobufMessage {
             byteCount: raw.pointee.byte_count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.copied_byte_count = self.copiedByteCount
-        raw.pointee.byte_count = self.byteCount
+    public func write(to writer: inout FieldWriter) {
+        if self.byteCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.byteCount)) }
+        if self.copiedByteCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.copiedByteCount)) }
     }
 }
 
@@ -3908,7 +3864,7 @@ extension ReadBackupRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3916,9 +3872,9 @@ extension ReadBackupRequest: ProtobufMessage {
             offset: raw.pointee.offset)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.backup_id = self.backupID
-        raw.pointee.offset = self.offset
+    public func write(to writer: inout FieldWriter) {
+        if self.offset != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.offset)) }
+        if self.backupID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.backupID)) }
     }
 }
 
@@ -3946,7 +3902,7 @@ extension ReadBackupResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3954,9 +3910,9 @@ extension ReadBackupResponse: ProtobufMessage {
             checksum: raw.pointee.checksum)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.data = writer.bytes(self.data)
-        raw.pointee.checksum = self.checksum
+    public func write(to writer: inout FieldWriter) {
+        if self.checksum != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.checksum)) }
+        if !self.data.isEmpty { writer.bytes(1, self.data) }
     }
 }
 
@@ -3980,15 +3936,15 @@ extension EndBackupRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             backupID: raw.pointee.backup_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.backup_id = self.backupID
+    public func write(to writer: inout FieldWriter) {
+        if self.backupID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.backupID)) }
     }
 }
 
@@ -4009,13 +3965,13 @@ extension EndBackupResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 

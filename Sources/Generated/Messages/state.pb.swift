@@ -25,7 +25,7 @@ extension MembershipCommand: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         switch raw.pointee.command_case.rawValue {
@@ -36,17 +36,11 @@ extension MembershipCommand: ProtobufMessage {
         }
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
         switch self {
-        case .add(let value):
-            raw.pointee.command_case.rawValue = 1
-            raw.pointee.add = writer.present(value)
-        case .remove(let value):
-            raw.pointee.command_case.rawValue = 2
-            raw.pointee.remove = writer.present(value)
-        case .setAddress(let value):
-            raw.pointee.command_case.rawValue = 3
-            raw.pointee.set_address = writer.present(value)
+        case .setAddress(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        case .remove(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .add(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
         }
     }
 }
@@ -86,12 +80,12 @@ extension MembershipCommand.Add: ProtobufMapped {
             protocolLevel: raw.pointee.protocol_level)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.above_node_id = self.aboveNodeID.rawValue
-        raw.pointee.protocol_level = self.protocolLevel
+    public func write(to writer: inout FieldWriter) {
+        if self.protocolLevel != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        if self.aboveNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.aboveNodeID.rawValue)) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        if !self.address.isEmpty { writer.text(1, self.address) }
     }
 }
 
@@ -114,8 +108,8 @@ extension MembershipCommand.Remove: ProtobufMapped {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectoryRemove.node_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -146,10 +140,10 @@ extension MembershipCommand.SetAddress: ProtobufMapped {
             protocolLevel: raw.pointee.protocol_level)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.protocol_level = self.protocolLevel
+    public func write(to writer: inout FieldWriter) {
+        if self.protocolLevel != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        if !self.address.isEmpty { writer.text(2, self.address) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -180,7 +174,7 @@ extension MembershipRecord: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -190,11 +184,11 @@ extension MembershipRecord: ProtobufMessage {
             protocolLevel: raw.pointee.protocol_level)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.node_id = self.nodeID.rawValue
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.protocol_level = self.protocolLevel
+    public func write(to writer: inout FieldWriter) {
+        if self.protocolLevel != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.address.isEmpty { writer.text(2, self.address) }
+        if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
 }
 
@@ -231,7 +225,7 @@ extension MembershipState: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -243,15 +237,12 @@ extension MembershipState: ProtobufMessage {
             protocolLevel: raw.pointee.protocol_level)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.highest_node_id = self.highestNodeID.rawValue
-        raw.pointee.n_members = self.members.count
-        raw.pointee.members = writer.list(self.members) { element in writer.present(element) }
-        raw.pointee.n_group_ids = self.groupIDs.count
-        raw.pointee.group_ids = writer.list(self.groupIDs) { element in element.rawValue }
-        raw.pointee.n_removed_node_ids = self.removedNodeIDs.count
-        raw.pointee.removed_node_ids = writer.list(self.removedNodeIDs) { element in element.rawValue }
-        raw.pointee.protocol_level = self.protocolLevel
+    public func write(to writer: inout FieldWriter) {
+        if self.protocolLevel != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        if !self.removedNodeIDs.isEmpty { let mark = writer.count; for element in self.removedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(5, since: mark) }
+        if !self.groupIDs.isEmpty { let mark = writer.count; for element in self.groupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
+        for element in self.members.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if self.highestNodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.highestNodeID.rawValue)) }
+        if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
     }
 }

@@ -41,7 +41,7 @@ extension Temporal.ActivityOptions: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -55,15 +55,15 @@ extension Temporal.ActivityOptions: ProtobufMessage {
             startDelay: try FieldReader.message(raw.pointee.start_delay))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        if let value = self.priority { raw.pointee._priority_case.rawValue = 7; raw.pointee.priority = writer.bytes(value) }
-        raw.pointee.start_delay = writer.message(self.startDelay)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.startDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.priority { writer.bytes(7, value) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.heartbeatTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -97,7 +97,7 @@ extension Temporal.ActivityExecutionOutcome: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -105,9 +105,13 @@ extension Temporal.ActivityExecutionOutcome: ProtobufMessage {
             retryState: Temporal.RetryState(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.value?.store(in: raw, writer)
-        raw.pointee.retry_state = .init(rawValue: .init(truncatingIfNeeded: self.retryState.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.retryState.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
+        switch self.value {
+        case .failure(let value)?: writer.bytes(2, value)
+        case .result(let value)?: writer.bytes(1, value)
+        default: break
+        }
     }
 }
 
@@ -117,17 +121,6 @@ extension Temporal.ActivityExecutionOutcome.Value {
         case 1: .result(FieldReader.bytes(raw.pointee.result))
         case 2: .failure(FieldReader.bytes(raw.pointee.failure))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.ActivityExecutionOutcome.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .result(let value):
-            raw.pointee.value_case.rawValue = 1
-            raw.pointee.result = writer.bytes(value)
-        case .failure(let value):
-            raw.pointee.value_case.rawValue = 2
-            raw.pointee.failure = writer.bytes(value)
         }
     }
 }
@@ -221,7 +214,7 @@ extension Temporal.ActivityExecutionInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -262,43 +255,42 @@ extension Temporal.ActivityExecutionInfo: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.activity_type = writer.message(self.activityType)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.run_state = .init(rawValue: .init(truncatingIfNeeded: self.runState.rawValue))
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.heartbeat_details = writer.bytes(self.heartbeatDetails)
-        raw.pointee.last_heartbeat_time = writer.message(self.lastHeartbeatTime)
-        raw.pointee.last_started_time = writer.message(self.lastStartedTime)
-        raw.pointee.attempt = self.attempt
-        raw.pointee.execution_duration = writer.message(self.executionDuration)
-        raw.pointee.schedule_time = writer.message(self.scheduleTime)
-        raw.pointee.expiration_time = writer.message(self.expirationTime)
-        raw.pointee.close_time = writer.message(self.closeTime)
-        raw.pointee.last_failure = writer.bytes(self.lastFailure)
-        raw.pointee.last_worker_identity = writer.text(self.lastWorkerIdentity)
-        raw.pointee.current_retry_interval = writer.message(self.currentRetryInterval)
-        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
-        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.state_transition_count = self.stateTransitionCount
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        raw.pointee.canceled_reason = writer.text(self.canceledReason)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        raw.pointee.total_heartbeat_count = self.totalHeartbeatCount
-        raw.pointee.start_delay = writer.message(self.startDelay)
-        raw.pointee.execution_time = writer.message(self.executionTime)
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(39, self.propagatedNexusSerializationContext) }
+        if let value = self.executionTime { do { let mark = writer.count; value.write(to: &writer); writer.header(38, since: mark) } }
+        if let value = self.startDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(37, since: mark) } }
+        if self.totalHeartbeatCount != 0 { writer.varint(34, UInt64(truncatingIfNeeded: self.totalHeartbeatCount)) }
+        for element in self.links.reversed() { writer.bytes(33, element) }
+        if !self.canceledReason.isEmpty { writer.text(32, self.canceledReason) }
+        if !self.userMetadata.isEmpty { writer.bytes(31, self.userMetadata) }
+        if !self.header.isEmpty { writer.bytes(30, self.header) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(29, since: mark) } }
+        if self.stateTransitionCount != 0 { writer.varint(27, UInt64(truncatingIfNeeded: self.stateTransitionCount)) }
+        if !self.priority.isEmpty { writer.bytes(26, self.priority) }
+        if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(24, since: mark) } }
+        if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(23, since: mark) } }
+        if let value = self.currentRetryInterval { do { let mark = writer.count; value.write(to: &writer); writer.header(22, since: mark) } }
+        if !self.lastWorkerIdentity.isEmpty { writer.text(21, self.lastWorkerIdentity) }
+        if !self.lastFailure.isEmpty { writer.bytes(20, self.lastFailure) }
+        if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) } }
+        if let value = self.expirationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) } }
+        if let value = self.scheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if let value = self.executionDuration { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
+        if self.attempt != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.attempt)) }
+        if let value = self.lastStartedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
+        if let value = self.lastHeartbeatTime { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
+        if !self.heartbeatDetails.isEmpty { writer.bytes(12, self.heartbeatDetails) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.heartbeatTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.taskQueue.isEmpty { writer.text(6, self.taskQueue) }
+        if self.runState.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.runState.rawValue)) }
+        if self.status.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if let value = self.activityType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.activityID.isEmpty { writer.text(1, self.activityID) }
     }
 }
 
@@ -343,7 +335,7 @@ extension Temporal.ActivityExecutionListInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -360,18 +352,18 @@ extension Temporal.ActivityExecutionListInfo: ProtobufMessage {
             executionTime: try FieldReader.message(raw.pointee.execution_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.activity_type = writer.message(self.activityType)
-        raw.pointee.schedule_time = writer.message(self.scheduleTime)
-        raw.pointee.close_time = writer.message(self.closeTime)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.state_transition_count = self.stateTransitionCount
-        raw.pointee.execution_duration = writer.message(self.executionDuration)
-        raw.pointee.execution_time = writer.message(self.executionTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.executionTime { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if let value = self.executionDuration { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if self.stateTransitionCount != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.stateTransitionCount)) }
+        if !self.taskQueue.isEmpty { writer.text(8, self.taskQueue) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.scheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.activityType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.activityID.isEmpty { writer.text(1, self.activityID) }
     }
 }
 
@@ -398,7 +390,7 @@ extension Temporal.ActivityCallbackInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -406,9 +398,9 @@ extension Temporal.ActivityCallbackInfo: ProtobufMessage {
             info: try FieldReader.message(raw.pointee.info))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.trigger = writer.message(self.trigger)
-        raw.pointee.info = writer.message(self.info)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.info { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.trigger { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -427,7 +419,7 @@ extension Temporal.ActivityCallbackInfo.ActivityClosed: ProtobufMapped {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -456,8 +448,11 @@ extension Temporal.ActivityCallbackInfo.Trigger: ProtobufMapped {
             variant: try Variant.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.variant?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.variant {
+        case .activityClosed(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -466,14 +461,6 @@ extension Temporal.ActivityCallbackInfo.Trigger.Variant {
         switch raw.pointee.variant_case.rawValue {
         case 1: .activityClosed(try FieldReader.present(raw.pointee.activity_closed, "temporal.api.activity.v1.CallbackInfo.Trigger.activity_closed"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.ActivityCallbackInfo.Trigger.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .activityClosed(let value):
-            raw.pointee.variant_case.rawValue = 1
-            raw.pointee.activity_closed = writer.present(value)
         }
     }
 }

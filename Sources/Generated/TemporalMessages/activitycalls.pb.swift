@@ -69,7 +69,7 @@ extension Temporal.StartActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -97,31 +97,29 @@ extension Temporal.StartActivityExecutionRequest: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.activity_type = writer.message(self.activityType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.id_reuse_policy = .init(rawValue: .init(truncatingIfNeeded: self.idReusePolicy.rawValue))
-        raw.pointee.id_conflict_policy = .init(rawValue: .init(truncatingIfNeeded: self.idConflictPolicy.rawValue))
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.n_completion_callbacks = self.completionCallbacks.count
-        raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        raw.pointee.on_conflict_options = writer.message(self.onConflictOptions)
-        raw.pointee.start_delay = writer.message(self.startDelay)
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(23, self.propagatedNexusSerializationContext) }
+        if let value = self.startDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(22, since: mark) } }
+        if let value = self.onConflictOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(21, since: mark) } }
+        for element in self.links.reversed() { writer.bytes(20, element) }
+        for element in self.completionCallbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(19, since: mark) } }
+        if !self.priority.isEmpty { writer.bytes(18, self.priority) }
+        if !self.userMetadata.isEmpty { writer.bytes(17, self.userMetadata) }
+        if !self.header.isEmpty { writer.bytes(16, self.header) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
+        if self.idConflictPolicy.rawValue != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.idConflictPolicy.rawValue)) }
+        if self.idReusePolicy.rawValue != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.idReusePolicy.rawValue)) }
+        if !self.input.isEmpty { writer.bytes(12, self.input) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.heartbeatTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.activityType { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.activityID.isEmpty { writer.text(4, self.activityID) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -150,7 +148,7 @@ extension Temporal.StartActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -159,10 +157,10 @@ extension Temporal.StartActivityExecutionResponse: ProtobufMessage {
             link: try FieldReader.message(raw.pointee.link))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.started = self.started ? 1 : 0
-        raw.pointee.link = writer.message(self.link)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.started { writer.varint(2, self.started ? 1 : 0) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -201,7 +199,7 @@ extension Temporal.DescribeActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -215,15 +213,15 @@ extension Temporal.DescribeActivityExecutionRequest: ProtobufMessage {
             includeLastFailure: raw.pointee.include_last_failure != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.include_input = self.includeInput ? 1 : 0
-        raw.pointee.include_outcome = self.includeOutcome ? 1 : 0
-        raw.pointee.long_poll_token = writer.bytes(self.longPollToken)
-        raw.pointee.include_heartbeat_details = self.includeHeartbeatDetails ? 1 : 0
-        raw.pointee.include_last_failure = self.includeLastFailure ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.includeLastFailure { writer.varint(8, self.includeLastFailure ? 1 : 0) }
+        if self.includeHeartbeatDetails { writer.varint(7, self.includeHeartbeatDetails ? 1 : 0) }
+        if !self.longPollToken.isEmpty { writer.bytes(6, self.longPollToken) }
+        if self.includeOutcome { writer.varint(5, self.includeOutcome ? 1 : 0) }
+        if self.includeInput { writer.varint(4, self.includeInput ? 1 : 0) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -258,7 +256,7 @@ extension Temporal.DescribeActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -270,14 +268,13 @@ extension Temporal.DescribeActivityExecutionResponse: ProtobufMessage {
             callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeActivityExecutionResponse.callbacks") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.info = writer.message(self.info)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.outcome = writer.message(self.outcome)
-        raw.pointee.long_poll_token = writer.bytes(self.longPollToken)
-        raw.pointee.n_callbacks = self.callbacks.count
-        raw.pointee.callbacks = writer.list(self.callbacks) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.callbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.longPollToken.isEmpty { writer.bytes(5, self.longPollToken) }
+        if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(3, self.input) }
+        if let value = self.info { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -306,7 +303,7 @@ extension Temporal.PollActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -315,10 +312,10 @@ extension Temporal.PollActivityExecutionRequest: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.PollActivityExecutionRequest.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -347,7 +344,7 @@ extension Temporal.PollActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -356,10 +353,10 @@ extension Temporal.PollActivityExecutionResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.outcome = writer.message(self.outcome)
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(3, self.propagatedNexusSerializationContext) }
+        if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -390,7 +387,7 @@ extension Temporal.ListActivityExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -400,11 +397,11 @@ extension Temporal.ListActivityExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListActivityExecutionsRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(4, self.query) }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -431,7 +428,7 @@ extension Temporal.ListActivityExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -439,10 +436,9 @@ extension Temporal.ListActivityExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_executions = self.executions.count
-        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -469,7 +465,7 @@ extension Temporal.CountActivityExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -477,9 +473,9 @@ extension Temporal.CountActivityExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountActivityExecutionsRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -506,7 +502,7 @@ extension Temporal.CountActivityExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -514,10 +510,9 @@ extension Temporal.CountActivityExecutionsResponse: ProtobufMessage {
             groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.CountActivityExecutionsResponse.groups") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.count = self.count
-        raw.pointee.n_groups = self.groups.count
-        raw.pointee.groups = writer.list(self.groups) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }
 }
 
@@ -543,10 +538,9 @@ extension Temporal.CountActivityExecutionsResponse.AggregationGroup: ProtobufMap
             count: raw.pointee.count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_group_values = self.groupValues.count
-        raw.pointee.group_values = writer.list(self.groupValues) { element in writer.present(element) }
-        raw.pointee.count = self.count
+    public func write(to writer: inout FieldWriter) {
+        if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
+        for element in self.groupValues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -581,7 +575,7 @@ extension Temporal.RequestCancelActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -593,13 +587,13 @@ extension Temporal.RequestCancelActivityExecutionRequest: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.RequestCancelActivityExecutionRequest.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -621,13 +615,13 @@ extension Temporal.RequestCancelActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -662,7 +656,7 @@ extension Temporal.TerminateActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -674,13 +668,13 @@ extension Temporal.TerminateActivityExecutionRequest: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.TerminateActivityExecutionRequest.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -702,13 +696,13 @@ extension Temporal.TerminateActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -737,7 +731,7 @@ extension Temporal.DeleteActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -746,10 +740,10 @@ extension Temporal.DeleteActivityExecutionRequest: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.DeleteActivityExecutionRequest.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -771,12 +765,12 @@ extension Temporal.DeleteActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }

@@ -35,7 +35,7 @@ extension Temporal.BatchOperationInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -46,12 +46,12 @@ extension Temporal.BatchOperationInfo: ProtobufMessage {
             operationType: Temporal.BatchOperationType(rawValue: Int32(truncatingIfNeeded: raw.pointee.operation_type.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.job_id = writer.text(self.jobID)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.start_time = writer.message(self.startTime)
-        raw.pointee.close_time = writer.message(self.closeTime)
-        raw.pointee.operation_type = .init(rawValue: .init(truncatingIfNeeded: self.operationType.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.operationType.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.operationType.rawValue)) }
+        if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if !self.jobID.isEmpty { writer.text(1, self.jobID) }
     }
 }
 
@@ -78,7 +78,7 @@ extension Temporal.BatchOperationTermination: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -86,9 +86,9 @@ extension Temporal.BatchOperationTermination: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationTermination.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if !self.details.isEmpty { writer.bytes(1, self.details) }
     }
 }
 
@@ -115,7 +115,7 @@ extension Temporal.BatchOperationCancelActivities: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -123,9 +123,9 @@ extension Temporal.BatchOperationCancelActivities: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.batch.v1.BatchOperationCancelActivities.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -152,7 +152,7 @@ extension Temporal.BatchOperationTerminateActivities: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -160,9 +160,9 @@ extension Temporal.BatchOperationTerminateActivities: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.batch.v1.BatchOperationTerminateActivities.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -184,13 +184,13 @@ extension Temporal.BatchOperationDeleteActivities: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -221,7 +221,7 @@ extension Temporal.BatchOperationSignal: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -231,11 +231,11 @@ extension Temporal.BatchOperationSignal: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationSignal.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.signal = writer.text(self.signal)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.header.isEmpty { writer.bytes(3, self.header) }
+        if !self.input.isEmpty { writer.bytes(2, self.input) }
+        if !self.signal.isEmpty { writer.text(1, self.signal) }
     }
 }
 
@@ -260,15 +260,15 @@ extension Temporal.BatchOperationCancellation: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationCancellation.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -293,15 +293,15 @@ extension Temporal.BatchOperationDeletion: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationDeletion.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -334,7 +334,7 @@ extension Temporal.BatchOperationReset: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -345,13 +345,12 @@ extension Temporal.BatchOperationReset: ProtobufMessage {
             postResetOperations: try FieldReader.list(raw.pointee.n_post_reset_operations, raw.pointee.post_reset_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.batch.v1.BatchOperationReset.post_reset_operations") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.reset_type = .init(rawValue: .init(truncatingIfNeeded: self.resetType.rawValue))
-        raw.pointee.reset_reapply_type = .init(rawValue: .init(truncatingIfNeeded: self.resetReapplyType.rawValue))
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.options = writer.message(self.options)
-        raw.pointee.n_post_reset_operations = self.postResetOperations.count
-        raw.pointee.post_reset_operations = writer.list(self.postResetOperations) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.postResetOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if self.resetReapplyType.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.resetReapplyType.rawValue)) }
+        if self.resetType.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.resetType.rawValue)) }
     }
 }
 
@@ -380,7 +379,7 @@ extension Temporal.BatchOperationUpdateWorkflowExecutionOptions: ProtobufMessage
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -389,10 +388,10 @@ extension Temporal.BatchOperationUpdateWorkflowExecutionOptions: ProtobufMessage
             updateMask: try FieldReader.message(raw.pointee.update_mask))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.workflow_execution_options = writer.message(self.workflowExecutionOptions)
-        raw.pointee.update_mask = writer.message(self.updateMask)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowExecutionOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -432,7 +431,7 @@ extension Temporal.BatchOperationUnpauseActivities: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -443,12 +442,16 @@ extension Temporal.BatchOperationUnpauseActivities: ProtobufMessage {
             jitter: try FieldReader.message(raw.pointee.jitter))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        self.activity?.store(in: raw, writer)
-        raw.pointee.reset_attempts = self.resetAttempts ? 1 : 0
-        raw.pointee.reset_heartbeat = self.resetHeartbeat ? 1 : 0
-        raw.pointee.jitter = writer.message(self.jitter)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if self.resetHeartbeat { writer.varint(5, self.resetHeartbeat ? 1 : 0) }
+        if self.resetAttempts { writer.varint(4, self.resetAttempts ? 1 : 0) }
+        switch self.activity {
+        case .matchAll(let value)?: writer.varint(3, value ? 1 : 0)
+        case .type(let value)?: writer.text(2, value)
+        default: break
+        }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -458,17 +461,6 @@ extension Temporal.BatchOperationUnpauseActivities.Activity {
         case 2: .type(try FieldReader.text(raw.pointee.type, "temporal.api.batch.v1.BatchOperationUnpauseActivities.type"))
         case 3: .matchAll(raw.pointee.match_all != 0)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.BatchOperationUnpauseActivities.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .type(let value):
-            raw.pointee.activity_case.rawValue = 2
-            raw.pointee.type = writer.textEvenIfEmpty(value)
-        case .matchAll(let value):
-            raw.pointee.activity_case.rawValue = 3
-            raw.pointee.match_all = value ? 1 : 0
         }
     }
 }
@@ -511,7 +503,7 @@ extension Temporal.BatchOperationResetActivities: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -523,13 +515,17 @@ extension Temporal.BatchOperationResetActivities: ProtobufMessage {
             restoreOriginalOptions: raw.pointee.restore_original_options != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        self.activity?.store(in: raw, writer)
-        raw.pointee.reset_heartbeat = self.resetHeartbeat ? 1 : 0
-        raw.pointee.keep_paused = self.keepPaused ? 1 : 0
-        raw.pointee.jitter = writer.message(self.jitter)
-        raw.pointee.restore_original_options = self.restoreOriginalOptions ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.restoreOriginalOptions { writer.varint(8, self.restoreOriginalOptions ? 1 : 0) }
+        if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if self.keepPaused { writer.varint(6, self.keepPaused ? 1 : 0) }
+        if self.resetHeartbeat { writer.varint(5, self.resetHeartbeat ? 1 : 0) }
+        switch self.activity {
+        case .matchAll(let value)?: writer.varint(3, value ? 1 : 0)
+        case .type(let value)?: writer.text(2, value)
+        default: break
+        }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -539,17 +535,6 @@ extension Temporal.BatchOperationResetActivities.Activity {
         case 2: .type(try FieldReader.text(raw.pointee.type, "temporal.api.batch.v1.BatchOperationResetActivities.type"))
         case 3: .matchAll(raw.pointee.match_all != 0)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.BatchOperationResetActivities.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .type(let value):
-            raw.pointee.activity_case.rawValue = 2
-            raw.pointee.type = writer.textEvenIfEmpty(value)
-        case .matchAll(let value):
-            raw.pointee.activity_case.rawValue = 3
-            raw.pointee.match_all = value ? 1 : 0
         }
     }
 }
@@ -590,7 +575,7 @@ extension Temporal.BatchOperationUpdateActivityOptions: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -601,12 +586,16 @@ extension Temporal.BatchOperationUpdateActivityOptions: ProtobufMessage {
             restoreOriginal: raw.pointee.restore_original != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        self.activity?.store(in: raw, writer)
-        raw.pointee.activity_options = writer.message(self.activityOptions)
-        raw.pointee.update_mask = writer.message(self.updateMask)
-        raw.pointee.restore_original = self.restoreOriginal ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.restoreOriginal { writer.varint(6, self.restoreOriginal ? 1 : 0) }
+        if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        switch self.activity {
+        case .matchAll(let value)?: writer.varint(3, value ? 1 : 0)
+        case .type(let value)?: writer.text(2, value)
+        default: break
+        }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -616,17 +605,6 @@ extension Temporal.BatchOperationUpdateActivityOptions.Activity {
         case 2: .type(try FieldReader.text(raw.pointee.type, "temporal.api.batch.v1.BatchOperationUpdateActivityOptions.type"))
         case 3: .matchAll(raw.pointee.match_all != 0)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.BatchOperationUpdateActivityOptions.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .type(let value):
-            raw.pointee.activity_case.rawValue = 2
-            raw.pointee.type = writer.textEvenIfEmpty(value)
-        case .matchAll(let value):
-            raw.pointee.activity_case.rawValue = 3
-            raw.pointee.match_all = value ? 1 : 0
         }
     }
 }

@@ -41,7 +41,7 @@ extension Temporal.CallbackProgress: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -55,14 +55,14 @@ extension Temporal.CallbackProgress: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.callback.v1.CallbackInfo.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.callback = writer.message(self.callback)
-        raw.pointee.registration_time = writer.message(self.registrationTime)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.attempt = self.attempt
-        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
-        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
-        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(9, self.requestID) }
+        if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.lastAttemptFailure.isEmpty { writer.bytes(6, self.lastAttemptFailure) }
+        if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.attempt != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.state.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if let value = self.registrationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.callback { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }

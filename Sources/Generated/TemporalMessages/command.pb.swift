@@ -53,7 +53,7 @@ extension Temporal.Command: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -62,10 +62,29 @@ extension Temporal.Command: ProtobufMessage {
             attributes: try Attributes.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.command_type = .init(rawValue: .init(truncatingIfNeeded: self.commandType.rawValue))
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        self.attributes?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        if !self.userMetadata.isEmpty { writer.bytes(301, self.userMetadata) }
+        switch self.attributes {
+        case .requestCancelNexusOperationCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) }
+        case .scheduleNexusOperationCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) }
+        case .modifyWorkflowPropertiesCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) }
+        case .protocolMessageCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) }
+        case .upsertWorkflowSearchAttributesCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
+        case .signalExternalWorkflowExecutionCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) }
+        case .startChildWorkflowExecutionCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) }
+        case .continueAsNewWorkflowExecutionCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) }
+        case .recordMarkerCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
+        case .requestCancelExternalWorkflowExecutionCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
+        case .cancelWorkflowExecutionCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
+        case .cancelTimerCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
+        case .requestCancelActivityTaskCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .failWorkflowExecutionCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .completeWorkflowExecutionCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
+        case .startTimerCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        case .scheduleActivityTaskCommandAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        default: break
+        }
+        if self.commandType.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.commandType.rawValue)) }
     }
 }
 
@@ -92,95 +111,101 @@ extension Temporal.Command.Attributes {
         default: nil
         }
     }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.Command.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .scheduleActivityTaskCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 2
-            raw.pointee.schedule_activity_task_command_attributes = writer.present(value)
-        case .startTimerCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 3
-            raw.pointee.start_timer_command_attributes = writer.present(value)
-        case .completeWorkflowExecutionCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 4
-            raw.pointee.complete_workflow_execution_command_attributes = writer.present(value)
-        case .failWorkflowExecutionCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 5
-            raw.pointee.fail_workflow_execution_command_attributes = writer.present(value)
-        case .requestCancelActivityTaskCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 6
-            raw.pointee.request_cancel_activity_task_command_attributes = writer.present(value)
-        case .cancelTimerCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 7
-            raw.pointee.cancel_timer_command_attributes = writer.present(value)
-        case .cancelWorkflowExecutionCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 8
-            raw.pointee.cancel_workflow_execution_command_attributes = writer.present(value)
-        case .recordMarkerCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 10
-            raw.pointee.record_marker_command_attributes = writer.present(value)
-        case .upsertWorkflowSearchAttributesCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 14
-            raw.pointee.upsert_workflow_search_attributes_command_attributes = writer.present(value)
-        case .modifyWorkflowPropertiesCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 17
-            raw.pointee.modify_workflow_properties_command_attributes = writer.present(value)
-        case .continueAsNewWorkflowExecutionCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 11
-            raw.pointee.continue_as_new_workflow_execution_command_attributes = writer.present(value)
-        case .startChildWorkflowExecutionCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 12
-            raw.pointee.start_child_workflow_execution_command_attributes = writer.present(value)
-        case .signalExternalWorkflowExecutionCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 13
-            raw.pointee.signal_external_workflow_execution_command_attributes = writer.present(value)
-        case .requestCancelExternalWorkflowExecutionCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 9
-            raw.pointee.request_cancel_external_workflow_execution_command_attributes = writer.present(value)
-        case .protocolMessageCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 15
-            raw.pointee.protocol_message_command_attributes = writer.present(value)
-        case .scheduleNexusOperationCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 18
-            raw.pointee.schedule_nexus_operation_command_attributes = writer.present(value)
-        case .requestCancelNexusOperationCommandAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 19
-            raw.pointee.request_cancel_nexus_operation_command_attributes = writer.present(value)
-        }
-    }
 }
 
 extension Temporal {
     public struct ScheduleActivityTaskCommandAttributes: ComparedByEncoding {
-        public var activityID: String
-        public var activityType: Temporal.ActivityType?
-        public var taskQueue: Temporal.TaskQueue?
-        public var header: [UInt8]
-        public var input: [UInt8]
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
-        public var heartbeatTimeout: Temporal.Duration?
-        public var retryPolicy: Temporal.RetryPolicy?
-        public var requestEagerExecution: Bool
-        public var useWorkflowBuildID: Bool
-        public var priority: [UInt8]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var activityID: String
+            @usableFromInline var activityType: Temporal.ActivityType?
+            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var header: [UInt8]
+            @usableFromInline var input: [UInt8]
+            @usableFromInline var scheduleToCloseTimeout: Temporal.Duration?
+            @usableFromInline var scheduleToStartTimeout: Temporal.Duration?
+            @usableFromInline var startToCloseTimeout: Temporal.Duration?
+            @usableFromInline var heartbeatTimeout: Temporal.Duration?
+            @usableFromInline var retryPolicy: Temporal.RetryPolicy?
+            @usableFromInline var requestEagerExecution: Bool
+            @usableFromInline var useWorkflowBuildID: Bool
+            @usableFromInline var priority: [UInt8]
+            init(activityID: String, activityType: Temporal.ActivityType?, taskQueue: Temporal.TaskQueue?, header: [UInt8], input: [UInt8], scheduleToCloseTimeout: Temporal.Duration?, scheduleToStartTimeout: Temporal.Duration?, startToCloseTimeout: Temporal.Duration?, heartbeatTimeout: Temporal.Duration?, retryPolicy: Temporal.RetryPolicy?, requestEagerExecution: Bool, useWorkflowBuildID: Bool, priority: [UInt8]) {
+                self.activityID = activityID
+                self.activityType = activityType
+                self.taskQueue = taskQueue
+                self.header = header
+                self.input = input
+                self.scheduleToCloseTimeout = scheduleToCloseTimeout
+                self.scheduleToStartTimeout = scheduleToStartTimeout
+                self.startToCloseTimeout = startToCloseTimeout
+                self.heartbeatTimeout = heartbeatTimeout
+                self.retryPolicy = retryPolicy
+                self.requestEagerExecution = requestEagerExecution
+                self.useWorkflowBuildID = useWorkflowBuildID
+                self.priority = priority
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var activityID: String {
+            _read { yield _fields.activityID }
+            _modify { _own(); yield &_fields.activityID }
+        }
+        @inlinable public var activityType: Temporal.ActivityType? {
+            _read { yield _fields.activityType }
+            _modify { _own(); yield &_fields.activityType }
+        }
+        @inlinable public var taskQueue: Temporal.TaskQueue? {
+            _read { yield _fields.taskQueue }
+            _modify { _own(); yield &_fields.taskQueue }
+        }
+        @inlinable public var header: [UInt8] {
+            _read { yield _fields.header }
+            _modify { _own(); yield &_fields.header }
+        }
+        @inlinable public var input: [UInt8] {
+            _read { yield _fields.input }
+            _modify { _own(); yield &_fields.input }
+        }
+        @inlinable public var scheduleToCloseTimeout: Temporal.Duration? {
+            _read { yield _fields.scheduleToCloseTimeout }
+            _modify { _own(); yield &_fields.scheduleToCloseTimeout }
+        }
+        @inlinable public var scheduleToStartTimeout: Temporal.Duration? {
+            _read { yield _fields.scheduleToStartTimeout }
+            _modify { _own(); yield &_fields.scheduleToStartTimeout }
+        }
+        @inlinable public var startToCloseTimeout: Temporal.Duration? {
+            _read { yield _fields.startToCloseTimeout }
+            _modify { _own(); yield &_fields.startToCloseTimeout }
+        }
+        @inlinable public var heartbeatTimeout: Temporal.Duration? {
+            _read { yield _fields.heartbeatTimeout }
+            _modify { _own(); yield &_fields.heartbeatTimeout }
+        }
+        @inlinable public var retryPolicy: Temporal.RetryPolicy? {
+            _read { yield _fields.retryPolicy }
+            _modify { _own(); yield &_fields.retryPolicy }
+        }
+        @inlinable public var requestEagerExecution: Bool {
+            _read { yield _fields.requestEagerExecution }
+            _modify { _own(); yield &_fields.requestEagerExecution }
+        }
+        @inlinable public var useWorkflowBuildID: Bool {
+            _read { yield _fields.useWorkflowBuildID }
+            _modify { _own(); yield &_fields.useWorkflowBuildID }
+        }
+        @inlinable public var priority: [UInt8] {
+            _read { yield _fields.priority }
+            _modify { _own(); yield &_fields.priority }
+        }
 
         public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, taskQueue: Temporal.TaskQueue? = nil, header: [UInt8] = [], input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, requestEagerExecution: Bool = false, useWorkflowBuildID: Bool = false, priority: [UInt8] = []) {
-            self.activityID = activityID
-            self.activityType = activityType
-            self.taskQueue = taskQueue
-            self.header = header
-            self.input = input
-            self.scheduleToCloseTimeout = scheduleToCloseTimeout
-            self.scheduleToStartTimeout = scheduleToStartTimeout
-            self.startToCloseTimeout = startToCloseTimeout
-            self.heartbeatTimeout = heartbeatTimeout
-            self.retryPolicy = retryPolicy
-            self.requestEagerExecution = requestEagerExecution
-            self.useWorkflowBuildID = useWorkflowBuildID
-            self.priority = priority
+            _fields = Fields(activityID: activityID, activityType: activityType, taskQueue: taskQueue, header: header, input: input, scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout, startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, retryPolicy: retryPolicy, requestEagerExecution: requestEagerExecution, useWorkflowBuildID: useWorkflowBuildID, priority: priority)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(activityID: _fields.activityID, activityType: _fields.activityType, taskQueue: _fields.taskQueue, header: _fields.header, input: _fields.input, scheduleToCloseTimeout: _fields.scheduleToCloseTimeout, scheduleToStartTimeout: _fields.scheduleToStartTimeout, startToCloseTimeout: _fields.startToCloseTimeout, heartbeatTimeout: _fields.heartbeatTimeout, retryPolicy: _fields.retryPolicy, requestEagerExecution: _fields.requestEagerExecution, useWorkflowBuildID: _fields.useWorkflowBuildID, priority: _fields.priority) }
     }
 }
 
@@ -195,7 +220,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -214,20 +239,20 @@ extension Temporal.ScheduleActivityTaskCommandAttributes: ProtobufMessage {
             priority: FieldReader.bytes(raw.pointee.priority))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.activity_type = writer.message(self.activityType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.request_eager_execution = self.requestEagerExecution ? 1 : 0
-        raw.pointee.use_workflow_build_id = self.useWorkflowBuildID ? 1 : 0
-        raw.pointee.priority = writer.bytes(self.priority)
+    public func write(to writer: inout FieldWriter) {
+        if !self.priority.isEmpty { writer.bytes(14, self.priority) }
+        if self.useWorkflowBuildID { writer.varint(13, self.useWorkflowBuildID ? 1 : 0) }
+        if self.requestEagerExecution { writer.varint(12, self.requestEagerExecution ? 1 : 0) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.heartbeatTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(6, self.input) }
+        if !self.header.isEmpty { writer.bytes(5, self.header) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.activityType { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.activityID.isEmpty { writer.text(1, self.activityID) }
     }
 }
 
@@ -252,15 +277,15 @@ extension Temporal.RequestCancelActivityTaskCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             scheduledEventID: raw.pointee.scheduled_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -287,7 +312,7 @@ extension Temporal.StartTimerCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -295,9 +320,9 @@ extension Temporal.StartTimerCommandAttributes: ProtobufMessage {
             startToFireTimeout: try FieldReader.message(raw.pointee.start_to_fire_timeout))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.timer_id = writer.text(self.timerID)
-        raw.pointee.start_to_fire_timeout = writer.message(self.startToFireTimeout)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.startToFireTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.timerID.isEmpty { writer.text(1, self.timerID) }
     }
 }
 
@@ -322,15 +347,15 @@ extension Temporal.CancelTimerCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             timerID: try FieldReader.text(raw.pointee.timer_id, "temporal.api.command.v1.CancelTimerCommandAttributes.timer_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.timer_id = writer.text(self.timerID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.timerID.isEmpty { writer.text(1, self.timerID) }
     }
 }
 
@@ -355,15 +380,15 @@ extension Temporal.CompleteWorkflowExecutionCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             result: FieldReader.bytes(raw.pointee.result))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.result = writer.bytes(self.result)
+    public func write(to writer: inout FieldWriter) {
+        if !self.result.isEmpty { writer.bytes(1, self.result) }
     }
 }
 
@@ -388,15 +413,15 @@ extension Temporal.FailWorkflowExecutionCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(1, self.failure) }
     }
 }
 
@@ -421,15 +446,15 @@ extension Temporal.CancelWorkflowExecutionCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             details: FieldReader.bytes(raw.pointee.details))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.details = writer.bytes(self.details)
+    public func write(to writer: inout FieldWriter) {
+        if !self.details.isEmpty { writer.bytes(1, self.details) }
     }
 }
 
@@ -460,7 +485,7 @@ extension Temporal.RecordMarkerCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -470,12 +495,11 @@ extension Temporal.RecordMarkerCommandAttributes: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.marker_name = writer.text(self.markerName)
-        raw.pointee.n_details = self.details.count
-        raw.pointee.details = writer.map(self.details, FieldWriter.precedes) { (entry, key, value) in temporal__api__command__v1__record_marker_command_attributes__details_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.bytes(value) }
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(4, self.failure) }
+        if !self.header.isEmpty { writer.bytes(3, self.header) }
+        if !self.details.isEmpty { for (key, element) in FieldWriter.descending(self.details) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
+        if !self.markerName.isEmpty { writer.text(1, self.markerName) }
     }
 }
 
@@ -500,15 +524,15 @@ extension Temporal.UpsertWorkflowSearchAttributesCommandAttributes: ProtobufMess
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -533,15 +557,15 @@ extension Temporal.ModifyWorkflowPropertiesCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             upsertedMemo: try FieldReader.message(raw.pointee.upserted_memo))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.upserted_memo = writer.message(self.upsertedMemo)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.upsertedMemo { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -590,7 +614,7 @@ extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes: ProtobufMess
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -609,20 +633,20 @@ extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes: ProtobufMess
             initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.initial_versioning_behavior.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
-        raw.pointee.backoff_start_interval = writer.message(self.backoffStartInterval)
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
-        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
-        raw.pointee.initial_versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.initialVersioningBehavior.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.initialVersioningBehavior.rawValue != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.initialVersioningBehavior.rawValue)) }
+        if self.inheritBuildID { writer.varint(15, self.inheritBuildID ? 1 : 0) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
+        if !self.header.isEmpty { writer.bytes(12, self.header) }
+        if !self.cronSchedule.isEmpty { writer.text(11, self.cronSchedule) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.backoffStartInterval { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(3, self.input) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -683,7 +707,7 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes: ProtobufMessage
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -708,26 +732,26 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes: ProtobufMessage
             versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.workflow_execution_timeout = writer.message(self.workflowExecutionTimeout)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
-        raw.pointee.parent_close_policy = .init(rawValue: .init(truncatingIfNeeded: self.parentClosePolicy.rawValue))
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.workflow_id_reuse_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue))
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
+    public func write(to writer: inout FieldWriter) {
+        if !self.versioningOverride.isEmpty { writer.bytes(19, self.versioningOverride) }
+        if !self.priority.isEmpty { writer.bytes(18, self.priority) }
+        if self.inheritBuildID { writer.varint(17, self.inheritBuildID ? 1 : 0) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
+        if !self.header.isEmpty { writer.bytes(14, self.header) }
+        if !self.cronSchedule.isEmpty { writer.text(13, self.cronSchedule) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if self.workflowIDReusePolicy.rawValue != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue)) }
+        if !self.control.isEmpty { writer.text(10, self.control) }
+        if self.parentClosePolicy.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.parentClosePolicy.rawValue)) }
+        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.workflowExecutionTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(5, self.input) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -764,7 +788,7 @@ extension Temporal.SignalExternalWorkflowExecutionCommandAttributes: ProtobufMes
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -777,14 +801,14 @@ extension Temporal.SignalExternalWorkflowExecutionCommandAttributes: ProtobufMes
             header: FieldReader.bytes(raw.pointee.header))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.signal_name = writer.text(self.signalName)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.child_workflow_only = self.childWorkflowOnly ? 1 : 0
-        raw.pointee.header = writer.bytes(self.header)
+    public func write(to writer: inout FieldWriter) {
+        if !self.header.isEmpty { writer.bytes(7, self.header) }
+        if self.childWorkflowOnly { writer.varint(6, self.childWorkflowOnly ? 1 : 0) }
+        if !self.control.isEmpty { writer.text(5, self.control) }
+        if !self.input.isEmpty { writer.bytes(4, self.input) }
+        if !self.signalName.isEmpty { writer.text(3, self.signalName) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -819,7 +843,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes: Prot
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -831,13 +855,13 @@ extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes: Prot
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.command.v1.RequestCancelExternalWorkflowExecutionCommandAttributes.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.child_workflow_only = self.childWorkflowOnly ? 1 : 0
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        if self.childWorkflowOnly { writer.varint(5, self.childWorkflowOnly ? 1 : 0) }
+        if !self.control.isEmpty { writer.text(4, self.control) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -862,15 +886,15 @@ extension Temporal.ProtocolMessageCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             messageID: try FieldReader.text(raw.pointee.message_id, "temporal.api.command.v1.ProtocolMessageCommandAttributes.message_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.message_id = writer.text(self.messageID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.messageID.isEmpty { writer.text(1, self.messageID) }
     }
 }
 
@@ -909,7 +933,7 @@ extension Temporal.ScheduleNexusOperationCommandAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -923,16 +947,15 @@ extension Temporal.ScheduleNexusOperationCommandAttributes: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.n_nexus_header = self.nexusHeader.count
-        raw.pointee.nexus_header = writer.map(self.nexusHeader, FieldWriter.precedes) { (entry, key, value) in temporal__api__command__v1__schedule_nexus_operation_command_attributes__nexus_header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.nexusHeader.isEmpty { for (key, element) in FieldWriter.descending(self.nexusHeader) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(4, self.input) }
+        if !self.operation.isEmpty { writer.text(3, self.operation) }
+        if !self.service.isEmpty { writer.text(2, self.service) }
+        if !self.endpoint.isEmpty { writer.text(1, self.endpoint) }
     }
 }
 
@@ -957,14 +980,14 @@ extension Temporal.RequestCancelNexusOperationCommandAttributes: ProtobufMessage
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             scheduledEventID: raw.pointee.scheduled_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }

@@ -30,7 +30,7 @@ extension Temporal.Duration: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -38,9 +38,9 @@ extension Temporal.Duration: ProtobufMessage {
             nanos: raw.pointee.nanos)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.seconds = self.seconds
-        raw.pointee.nanos = self.nanos
+    public func write(to writer: inout FieldWriter) {
+        if self.nanos != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nanos)) }
+        if self.seconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.seconds)) }
     }
 }
 
@@ -68,7 +68,7 @@ extension Temporal.Timestamp: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -76,9 +76,9 @@ extension Temporal.Timestamp: ProtobufMessage {
             nanos: raw.pointee.nanos)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.seconds = self.seconds
-        raw.pointee.nanos = self.nanos
+    public func write(to writer: inout FieldWriter) {
+        if self.nanos != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nanos)) }
+        if self.seconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.seconds)) }
     }
 }
 
@@ -104,15 +104,15 @@ extension Temporal.DoubleValue: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             value: raw.pointee.value)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.value = self.value
+    public func write(to writer: inout FieldWriter) {
+        if self.value != 0 { writer.fixed64(1, self.value.bitPattern) }
     }
 }
 
@@ -140,7 +140,7 @@ extension Temporal.AnyValue: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -148,9 +148,9 @@ extension Temporal.AnyValue: ProtobufMessage {
             value: FieldReader.bytes(raw.pointee.value))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.type_url = writer.text(self.typeUrl)
-        raw.pointee.value = writer.bytes(self.value)
+    public func write(to writer: inout FieldWriter) {
+        if !self.value.isEmpty { writer.bytes(2, self.value) }
+        if !self.typeUrl.isEmpty { writer.text(1, self.typeUrl) }
     }
 }
 
@@ -176,16 +176,15 @@ extension Temporal.FieldMask: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             paths: try FieldReader.list(raw.pointee.n_paths, raw.pointee.paths) { (element) throws(DecodingFailure) in try FieldReader.text(element, "temporal.api.common.v1.FieldMask.paths") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_paths = self.paths.count
-        raw.pointee.paths = writer.list(self.paths) { element in writer.textEvenIfEmpty(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.paths.reversed() { writer.text(1, element) }
     }
 }
 
@@ -212,7 +211,7 @@ extension Temporal.WorkflowExecution: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -220,9 +219,9 @@ extension Temporal.WorkflowExecution: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.WorkflowExecution.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -247,15 +246,15 @@ extension Temporal.WorkflowType: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             name: try FieldReader.text(raw.pointee.name, "temporal.api.common.v1.WorkflowType.name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
+    public func write(to writer: inout FieldWriter) {
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -280,15 +279,15 @@ extension Temporal.ActivityType: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             name: try FieldReader.text(raw.pointee.name, "temporal.api.common.v1.ActivityType.name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
+    public func write(to writer: inout FieldWriter) {
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -313,15 +312,15 @@ extension Temporal.WorkerVersionCapabilities: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             useVersioning: raw.pointee.use_versioning != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.use_versioning = self.useVersioning ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.useVersioning { writer.varint(2, self.useVersioning ? 1 : 0) }
     }
 }
 
@@ -348,7 +347,7 @@ extension Temporal.WorkerVersionStamp: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -356,9 +355,9 @@ extension Temporal.WorkerVersionStamp: ProtobufMessage {
             useVersioning: raw.pointee.use_versioning != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.build_id = writer.text(self.buildID)
-        raw.pointee.use_versioning = self.useVersioning ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.useVersioning { writer.varint(3, self.useVersioning ? 1 : 0) }
+        if !self.buildID.isEmpty { writer.text(1, self.buildID) }
     }
 }
 
@@ -386,7 +385,7 @@ extension Temporal.Payload: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -394,10 +393,9 @@ extension Temporal.Payload: ProtobufMessage {
             data: FieldReader.bytes(raw.pointee.data))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_metadata = self.metadata.count
-        raw.pointee.metadata = writer.map(self.metadata, FieldWriter.precedes) { (entry, key, value) in temporal__api__common__v1__payload__metadata_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.bytes(value) }
-        raw.pointee.data = writer.bytes(self.data)
+    public func write(to writer: inout FieldWriter) {
+        if !self.data.isEmpty { writer.bytes(2, self.data) }
+        if !self.metadata.isEmpty { for (key, element) in FieldWriter.descending(self.metadata) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -422,16 +420,15 @@ extension Temporal.Payloads: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             payloads: try FieldReader.list(raw.pointee.n_payloads, raw.pointee.payloads) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.common.v1.Payloads.payloads") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_payloads = self.payloads.count
-        raw.pointee.payloads = writer.list(self.payloads) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.payloads.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -456,16 +453,15 @@ extension Temporal.Memo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             fields: try FieldReader.map(raw.pointee.n_fields, raw.pointee.fields) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.common.v1.Memo.fields"), FieldReader.bytes(entry.pointee.value)) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_fields = self.fields.count
-        raw.pointee.fields = writer.map(self.fields, FieldWriter.precedes) { (entry, key, value) in temporal__api__common__v1__memo__fields_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.bytes(value) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.fields.isEmpty { for (key, element) in FieldWriter.descending(self.fields) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -490,16 +486,15 @@ extension Temporal.SearchAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             indexedFields: try FieldReader.map(raw.pointee.n_indexed_fields, raw.pointee.indexed_fields) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.common.v1.SearchAttributes.indexed_fields"), try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_indexed_fields = self.indexedFields.count
-        raw.pointee.indexed_fields = writer.map(self.indexedFields, FieldWriter.precedes) { (entry, key, value) in temporal__api__common__v1__search_attributes__indexed_fields_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.indexedFields.isEmpty { for (key, element) in FieldWriter.descending(self.indexedFields) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -532,7 +527,7 @@ extension Temporal.RetryPolicy: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -543,13 +538,12 @@ extension Temporal.RetryPolicy: ProtobufMessage {
             nonRetryableErrorTypes: try FieldReader.list(raw.pointee.n_non_retryable_error_types, raw.pointee.non_retryable_error_types) { (element) throws(DecodingFailure) in try FieldReader.text(element, "temporal.api.common.v1.RetryPolicy.non_retryable_error_types") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.initial_interval = writer.message(self.initialInterval)
-        raw.pointee.backoff_coefficient = self.backoffCoefficient
-        raw.pointee.maximum_interval = writer.message(self.maximumInterval)
-        raw.pointee.maximum_attempts = self.maximumAttempts
-        raw.pointee.n_non_retryable_error_types = self.nonRetryableErrorTypes.count
-        raw.pointee.non_retryable_error_types = writer.list(self.nonRetryableErrorTypes) { element in writer.textEvenIfEmpty(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.nonRetryableErrorTypes.reversed() { writer.text(5, element) }
+        if self.maximumAttempts != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.maximumAttempts)) }
+        if let value = self.maximumInterval { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.backoffCoefficient != 0 { writer.fixed64(2, self.backoffCoefficient.bitPattern) }
+        if let value = self.initialInterval { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -579,7 +573,7 @@ extension Temporal.Execution: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -588,10 +582,10 @@ extension Temporal.Execution: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Execution.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.type = .init(rawValue: .init(truncatingIfNeeded: self.type.rawValue))
-        raw.pointee.business_id = writer.text(self.businessID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.businessID.isEmpty { writer.text(2, self.businessID) }
+        if self.type.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.type.rawValue)) }
     }
 }
 
@@ -631,7 +625,7 @@ extension Temporal.ResetOptions: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -641,12 +635,17 @@ extension Temporal.ResetOptions: ProtobufMessage {
             resetReapplyExcludeTypes: try FieldReader.list(raw.pointee.n_reset_reapply_exclude_types, raw.pointee.reset_reapply_exclude_types) { (element) throws(DecodingFailure) in Temporal.ResetReapplyExcludeType(rawValue: Int32(truncatingIfNeeded: element.rawValue)) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.target?.store(in: raw, writer)
-        raw.pointee.reset_reapply_type = .init(rawValue: .init(truncatingIfNeeded: self.resetReapplyType.rawValue))
-        raw.pointee.current_run_only = self.currentRunOnly ? 1 : 0
-        raw.pointee.n_reset_reapply_exclude_types = self.resetReapplyExcludeTypes.count
-        raw.pointee.reset_reapply_exclude_types = writer.list(self.resetReapplyExcludeTypes) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.resetReapplyExcludeTypes.isEmpty { let mark = writer.count; for element in self.resetReapplyExcludeTypes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(12, since: mark) }
+        if self.currentRunOnly { writer.varint(11, self.currentRunOnly ? 1 : 0) }
+        if self.resetReapplyType.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.resetReapplyType.rawValue)) }
+        switch self.target {
+        case .buildID(let value)?: writer.text(4, value)
+        case .workflowTaskID(let value)?: writer.varint(3, UInt64(truncatingIfNeeded: value))
+        case .lastWorkflowTask(let value)?: writer.bytes(2, value)
+        case .firstWorkflowTask(let value)?: writer.bytes(1, value)
+        default: break
+        }
     }
 }
 
@@ -658,23 +657,6 @@ extension Temporal.ResetOptions.Target {
         case 3: .workflowTaskID(raw.pointee.workflow_task_id)
         case 4: .buildID(try FieldReader.text(raw.pointee.build_id, "temporal.api.common.v1.ResetOptions.build_id"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.ResetOptions.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .firstWorkflowTask(let value):
-            raw.pointee.target_case.rawValue = 1
-            raw.pointee.first_workflow_task = writer.bytes(value)
-        case .lastWorkflowTask(let value):
-            raw.pointee.target_case.rawValue = 2
-            raw.pointee.last_workflow_task = writer.bytes(value)
-        case .workflowTaskID(let value):
-            raw.pointee.target_case.rawValue = 3
-            raw.pointee.workflow_task_id = value
-        case .buildID(let value):
-            raw.pointee.target_case.rawValue = 4
-            raw.pointee.build_id = writer.textEvenIfEmpty(value)
         }
     }
 }
@@ -704,7 +686,7 @@ extension Temporal.Priority: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -713,10 +695,10 @@ extension Temporal.Priority: ProtobufMessage {
             fairnessWeight: raw.pointee.fairness_weight)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.priority_key = self.priorityKey
-        raw.pointee.fairness_key = writer.text(self.fairnessKey)
-        raw.pointee.fairness_weight = self.fairnessWeight
+    public func write(to writer: inout FieldWriter) {
+        if self.fairnessWeight != 0 { writer.fixed32(3, self.fairnessWeight.bitPattern) }
+        if !self.fairnessKey.isEmpty { writer.text(2, self.fairnessKey) }
+        if self.priorityKey != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.priorityKey)) }
     }
 }
 
@@ -751,15 +733,21 @@ extension Temporal.Link: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             variant: try Variant.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.variant?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.variant {
+        case .workflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .nexusOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
+        case .activity(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        case .workflowEvent(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -771,23 +759,6 @@ extension Temporal.Link.Variant {
         case 4: .nexusOperation(try FieldReader.present(raw.pointee.nexus_operation, "temporal.api.common.v1.Link.nexus_operation"))
         case 5: .workflow(try FieldReader.present(raw.pointee.workflow, "temporal.api.common.v1.Link.workflow"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.Link.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .workflowEvent(let value):
-            raw.pointee.variant_case.rawValue = 1
-            raw.pointee.workflow_event = writer.present(value)
-        case .activity(let value):
-            raw.pointee.variant_case.rawValue = 3
-            raw.pointee.activity = writer.present(value)
-        case .nexusOperation(let value):
-            raw.pointee.variant_case.rawValue = 4
-            raw.pointee.nexus_operation = writer.present(value)
-        case .workflow(let value):
-            raw.pointee.variant_case.rawValue = 5
-            raw.pointee.workflow = writer.present(value)
         }
     }
 }
@@ -827,11 +798,15 @@ extension Temporal.Link.WorkflowEvent: ProtobufMapped {
             reference: try Reference.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        self.reference?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.reference {
+        case .requestIDRef(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(101, since: mark) }
+        case .eventRef(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(100, since: mark) }
+        default: break
+        }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -841,17 +816,6 @@ extension Temporal.Link.WorkflowEvent.Reference {
         case 100: .eventRef(try FieldReader.present(raw.pointee.event_ref, "temporal.api.common.v1.Link.WorkflowEvent.event_ref"))
         case 101: .requestIDRef(try FieldReader.present(raw.pointee.request_id_ref, "temporal.api.common.v1.Link.WorkflowEvent.request_id_ref"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.Link.WorkflowEvent.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .eventRef(let value):
-            raw.pointee.reference_case.rawValue = 100
-            raw.pointee.event_ref = writer.present(value)
-        case .requestIDRef(let value):
-            raw.pointee.reference_case.rawValue = 101
-            raw.pointee.request_id_ref = writer.present(value)
         }
     }
 }
@@ -878,9 +842,9 @@ extension Temporal.Link.WorkflowEvent.EventReference: ProtobufMapped {
             eventType: Temporal.EventType(rawValue: Int32(truncatingIfNeeded: raw.pointee.event_type.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.event_id = self.eventID
-        raw.pointee.event_type = .init(rawValue: .init(truncatingIfNeeded: self.eventType.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.eventType.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventType.rawValue)) }
+        if self.eventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.eventID)) }
     }
 }
 
@@ -906,9 +870,9 @@ extension Temporal.Link.WorkflowEvent.RequestIdReference: ProtobufMapped {
             eventType: Temporal.EventType(rawValue: Int32(truncatingIfNeeded: raw.pointee.event_type.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.event_type = .init(rawValue: .init(truncatingIfNeeded: self.eventType.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.eventType.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventType.rawValue)) }
+        if !self.requestID.isEmpty { writer.text(1, self.requestID) }
     }
 }
 
@@ -937,10 +901,10 @@ extension Temporal.Link.Activity: ProtobufMapped {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.Activity.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -972,11 +936,11 @@ extension Temporal.Link.Workflow: ProtobufMapped {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.common.v1.Link.Workflow.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(4, self.reason) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1005,10 +969,10 @@ extension Temporal.Link.NexusOperation: ProtobufMapped {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.NexusOperation.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.operationID.isEmpty { writer.text(2, self.operationID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1036,7 +1000,7 @@ extension Temporal.Callback: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1044,10 +1008,9 @@ extension Temporal.Callback: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.nexus = writer.message(self.nexus)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { writer.bytes(100, element) }
+        if let value = self.nexus { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
     }
 }
 
@@ -1073,9 +1036,8 @@ extension Temporal.Callback.Nexus: ProtobufMapped {
             header: try FieldReader.map(raw.pointee.n_header, raw.pointee.header) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.common.v1.Callback.Nexus.header"), try FieldReader.text(entry.pointee.value, "temporal.api.common.v1.Callback.Nexus.header")) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.url = writer.text(self.url)
-        raw.pointee.n_header = self.header.count
-        raw.pointee.header = writer.map(self.header, FieldWriter.precedes) { (entry, key, value) in temporal__api__common__v1__callback__nexus__header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.header.isEmpty { for (key, element) in FieldWriter.descending(self.header) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
+        if !self.url.isEmpty { writer.text(1, self.url) }
     }
 }

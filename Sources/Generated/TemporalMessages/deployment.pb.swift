@@ -31,7 +31,7 @@ extension Temporal.WorkerDeploymentOptions: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -40,10 +40,10 @@ extension Temporal.WorkerDeploymentOptions: ProtobufMessage {
             workerVersioningMode: Temporal.WorkerVersioningMode(rawValue: Int32(truncatingIfNeeded: raw.pointee.worker_versioning_mode.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
-        raw.pointee.build_id = writer.text(self.buildID)
-        raw.pointee.worker_versioning_mode = .init(rawValue: .init(truncatingIfNeeded: self.workerVersioningMode.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.workerVersioningMode.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workerVersioningMode.rawValue)) }
+        if !self.buildID.isEmpty { writer.text(2, self.buildID) }
+        if !self.deploymentName.isEmpty { writer.text(1, self.deploymentName) }
     }
 }
 
@@ -70,7 +70,7 @@ extension Temporal.WorkerDeploymentVersion: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -78,9 +78,9 @@ extension Temporal.WorkerDeploymentVersion: ProtobufMessage {
             deploymentName: try FieldReader.text(raw.pointee.deployment_name, "temporal.api.deployment.v1.WorkerDeploymentVersion.deployment_name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.build_id = writer.text(self.buildID)
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
+    public func write(to writer: inout FieldWriter) {
+        if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
+        if !self.buildID.isEmpty { writer.text(1, self.buildID) }
     }
 }
 
@@ -108,7 +108,7 @@ extension Temporal.Deployment: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -116,9 +116,9 @@ extension Temporal.Deployment: ProtobufMessage {
             buildID: try FieldReader.text(raw.pointee.build_id, "temporal.api.deployment.v1.Deployment.build_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.series_name = writer.text(self.seriesName)
-        raw.pointee.build_id = writer.text(self.buildID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.buildID.isEmpty { writer.text(2, self.buildID) }
+        if !self.seriesName.isEmpty { writer.text(1, self.seriesName) }
     }
 }
 
@@ -159,7 +159,7 @@ extension Temporal.RoutingConfig: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -174,16 +174,16 @@ extension Temporal.RoutingConfig: ProtobufMessage {
             revisionNumber: raw.pointee.revision_number)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.current_deployment_version = writer.message(self.currentDeploymentVersion)
-        raw.pointee.current_version = writer.text(self.currentVersion)
-        raw.pointee.ramping_deployment_version = writer.message(self.rampingDeploymentVersion)
-        raw.pointee.ramping_version = writer.text(self.rampingVersion)
-        raw.pointee.ramping_version_percentage = self.rampingVersionPercentage
-        raw.pointee.current_version_changed_time = writer.message(self.currentVersionChangedTime)
-        raw.pointee.ramping_version_changed_time = writer.message(self.rampingVersionChangedTime)
-        raw.pointee.ramping_version_percentage_changed_time = writer.message(self.rampingVersionPercentageChangedTime)
-        raw.pointee.revision_number = self.revisionNumber
+    public func write(to writer: inout FieldWriter) {
+        if self.revisionNumber != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.revisionNumber)) }
+        if let value = self.rampingDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.currentDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.rampingVersionPercentageChangedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.rampingVersionChangedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.currentVersionChangedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.rampingVersionPercentage != 0 { writer.fixed32(3, self.rampingVersionPercentage.bitPattern) }
+        if !self.rampingVersion.isEmpty { writer.text(2, self.rampingVersion) }
+        if !self.currentVersion.isEmpty { writer.text(1, self.currentVersion) }
     }
 }
 
@@ -212,7 +212,7 @@ extension Temporal.VersionDrainageInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -221,10 +221,10 @@ extension Temporal.VersionDrainageInfo: ProtobufMessage {
             lastCheckedTime: try FieldReader.message(raw.pointee.last_checked_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.last_changed_time = writer.message(self.lastChangedTime)
-        raw.pointee.last_checked_time = writer.message(self.lastCheckedTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.lastCheckedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.lastChangedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.status.rawValue)) }
     }
 }
 
@@ -249,16 +249,15 @@ extension Temporal.VersionMetadata: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             entries: try FieldReader.map(raw.pointee.n_entries, raw.pointee.entries) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.deployment.v1.VersionMetadata.entries"), FieldReader.bytes(entry.pointee.value)) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_entries = self.entries.count
-        raw.pointee.entries = writer.map(self.entries, FieldWriter.precedes) { (entry, key, value) in temporal__api__deployment__v1__version_metadata__entries_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.bytes(value) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.entries.isEmpty { for (key, element) in FieldWriter.descending(self.entries) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -295,7 +294,7 @@ extension Temporal.WorkerDeploymentInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -308,15 +307,14 @@ extension Temporal.WorkerDeploymentInfo: ProtobufMessage {
             routingConfigUpdateState: Temporal.RoutingConfigUpdateState(rawValue: Int32(truncatingIfNeeded: raw.pointee.routing_config_update_state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.n_version_summaries = self.versionSummaries.count
-        raw.pointee.version_summaries = writer.list(self.versionSummaries) { element in writer.present(element) }
-        raw.pointee.create_time = writer.message(self.createTime)
-        raw.pointee.routing_config = writer.message(self.routingConfig)
-        raw.pointee.last_modifier_identity = writer.text(self.lastModifierIdentity)
-        raw.pointee.manager_identity = writer.text(self.managerIdentity)
-        raw.pointee.routing_config_update_state = .init(rawValue: .init(truncatingIfNeeded: self.routingConfigUpdateState.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.routingConfigUpdateState.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.routingConfigUpdateState.rawValue)) }
+        if !self.managerIdentity.isEmpty { writer.text(6, self.managerIdentity) }
+        if !self.lastModifierIdentity.isEmpty { writer.text(5, self.lastModifierIdentity) }
+        if let value = self.routingConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.createTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        for element in self.versionSummaries.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -372,19 +370,19 @@ extension Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary: Protobuf
             lastDeactivationTime: try FieldReader.message(raw.pointee.last_deactivation_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
-        raw.pointee.create_time = writer.message(self.createTime)
-        raw.pointee.drainage_status = .init(rawValue: .init(truncatingIfNeeded: self.drainageStatus.rawValue))
-        raw.pointee.drainage_info = writer.message(self.drainageInfo)
-        raw.pointee.current_since_time = writer.message(self.currentSinceTime)
-        raw.pointee.ramping_since_time = writer.message(self.rampingSinceTime)
-        raw.pointee.routing_update_time = writer.message(self.routingUpdateTime)
-        raw.pointee.first_activation_time = writer.message(self.firstActivationTime)
-        raw.pointee.last_current_time = writer.message(self.lastCurrentTime)
-        raw.pointee.last_deactivation_time = writer.message(self.lastDeactivationTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.lastCurrentTime { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if let value = self.lastDeactivationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.firstActivationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.routingUpdateTime { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.rampingSinceTime { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.currentSinceTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.drainageInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.drainageStatus.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.drainageStatus.rawValue)) }
+        if let value = self.createTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.version.isEmpty { writer.text(1, self.version) }
     }
 }
 
@@ -439,7 +437,7 @@ extension Temporal.WorkerDeploymentVersionInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -461,24 +459,23 @@ extension Temporal.WorkerDeploymentVersionInfo: ProtobufMessage {
             lastModifierIdentity: try FieldReader.text(raw.pointee.last_modifier_identity, "temporal.api.deployment.v1.WorkerDeploymentVersionInfo.last_modifier_identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
-        raw.pointee.create_time = writer.message(self.createTime)
-        raw.pointee.routing_changed_time = writer.message(self.routingChangedTime)
-        raw.pointee.current_since_time = writer.message(self.currentSinceTime)
-        raw.pointee.ramping_since_time = writer.message(self.rampingSinceTime)
-        raw.pointee.first_activation_time = writer.message(self.firstActivationTime)
-        raw.pointee.last_current_time = writer.message(self.lastCurrentTime)
-        raw.pointee.last_deactivation_time = writer.message(self.lastDeactivationTime)
-        raw.pointee.ramp_percentage = self.rampPercentage
-        raw.pointee.n_task_queue_infos = self.taskQueueInfos.count
-        raw.pointee.task_queue_infos = writer.list(self.taskQueueInfos) { element in writer.present(element) }
-        raw.pointee.drainage_info = writer.message(self.drainageInfo)
-        raw.pointee.metadata = writer.message(self.metadata)
-        raw.pointee.last_modifier_identity = writer.text(self.lastModifierIdentity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.lastModifierIdentity.isEmpty { writer.text(17, self.lastModifierIdentity) }
+        if let value = self.lastCurrentTime { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if let value = self.lastDeactivationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
+        if let value = self.firstActivationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.metadata { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.drainageInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        for element in self.taskQueueInfos.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
+        if self.rampPercentage != 0 { writer.fixed32(7, self.rampPercentage.bitPattern) }
+        if let value = self.rampingSinceTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.currentSinceTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.routingChangedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.createTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
+        if !self.version.isEmpty { writer.text(1, self.version) }
     }
 }
 
@@ -504,9 +501,9 @@ extension Temporal.WorkerDeploymentVersionInfo.VersionTaskQueueInfo: ProtobufMap
             type: Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: raw.pointee.type.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.type = .init(rawValue: .init(truncatingIfNeeded: self.type.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.type.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.type.rawValue)) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -533,7 +530,7 @@ extension Temporal.InheritedAutoUpgradeInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -541,8 +538,8 @@ extension Temporal.InheritedAutoUpgradeInfo: ProtobufMessage {
             continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.continue_as_new_initial_versioning_behavior.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.source_deployment_version = writer.message(self.sourceDeploymentVersion)
-        raw.pointee.continue_as_new_initial_versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.continueAsNewInitialVersioningBehavior.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.continueAsNewInitialVersioningBehavior.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.continueAsNewInitialVersioningBehavior.rawValue)) }
+        if let value = self.sourceDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }

@@ -33,7 +33,7 @@ extension Temporal.CreateWorkerDeploymentRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -43,11 +43,11 @@ extension Temporal.CreateWorkerDeploymentRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.CreateWorkerDeploymentRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -72,15 +72,15 @@ extension Temporal.CreateWorkerDeploymentResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             conflictToken: FieldReader.bytes(raw.pointee.conflict_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
     }
 }
 
@@ -107,7 +107,7 @@ extension Temporal.DescribeWorkerDeploymentRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -115,9 +115,9 @@ extension Temporal.DescribeWorkerDeploymentRequest: ProtobufMessage {
             deploymentName: try FieldReader.text(raw.pointee.deployment_name, "temporal.api.workflowservice.v1.DescribeWorkerDeploymentRequest.deployment_name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
+    public func write(to writer: inout FieldWriter) {
+        if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -144,7 +144,7 @@ extension Temporal.DescribeWorkerDeploymentResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -152,9 +152,9 @@ extension Temporal.DescribeWorkerDeploymentResponse: ProtobufMessage {
             workerDeploymentInfo: try FieldReader.message(raw.pointee.worker_deployment_info))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
-        raw.pointee.worker_deployment_info = writer.message(self.workerDeploymentInfo)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.workerDeploymentInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
     }
 }
 
@@ -183,7 +183,7 @@ extension Temporal.ListWorkerDeploymentsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -192,10 +192,10 @@ extension Temporal.ListWorkerDeploymentsRequest: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -222,7 +222,7 @@ extension Temporal.ListWorkerDeploymentsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -230,10 +230,9 @@ extension Temporal.ListWorkerDeploymentsResponse: ProtobufMessage {
             workerDeployments: try FieldReader.list(raw.pointee.n_worker_deployments, raw.pointee.worker_deployments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListWorkerDeploymentsResponse.worker_deployments") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.n_worker_deployments = self.workerDeployments.count
-        raw.pointee.worker_deployments = writer.list(self.workerDeployments) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.workerDeployments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.nextPageToken.isEmpty { writer.bytes(1, self.nextPageToken) }
     }
 }
 
@@ -271,13 +270,13 @@ extension Temporal.ListWorkerDeploymentsResponse.WorkerDeploymentSummary: Protob
             rampingVersionSummary: try FieldReader.message(raw.pointee.ramping_version_summary))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.create_time = writer.message(self.createTime)
-        raw.pointee.routing_config = writer.message(self.routingConfig)
-        raw.pointee.latest_version_summary = writer.message(self.latestVersionSummary)
-        raw.pointee.current_version_summary = writer.message(self.currentVersionSummary)
-        raw.pointee.ramping_version_summary = writer.message(self.rampingVersionSummary)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.rampingVersionSummary { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.currentVersionSummary { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.latestVersionSummary { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.routingConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.createTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -306,7 +305,7 @@ extension Temporal.DeleteWorkerDeploymentRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -315,10 +314,10 @@ extension Temporal.DeleteWorkerDeploymentRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.DeleteWorkerDeploymentRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -340,13 +339,13 @@ extension Temporal.DeleteWorkerDeploymentResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -385,7 +384,7 @@ extension Temporal.SetWorkerDeploymentCurrentVersionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -399,15 +398,15 @@ extension Temporal.SetWorkerDeploymentCurrentVersionRequest: ProtobufMessage {
             allowNoPollers: raw.pointee.allow_no_pollers != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.build_id = writer.text(self.buildID)
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.ignore_missing_task_queues = self.ignoreMissingTaskQueues ? 1 : 0
-        raw.pointee.allow_no_pollers = self.allowNoPollers ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.allowNoPollers { writer.varint(9, self.allowNoPollers ? 1 : 0) }
+        if !self.buildID.isEmpty { writer.text(7, self.buildID) }
+        if self.ignoreMissingTaskQueues { writer.varint(6, self.ignoreMissingTaskQueues ? 1 : 0) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.conflictToken.isEmpty { writer.bytes(4, self.conflictToken) }
+        if !self.version.isEmpty { writer.text(3, self.version) }
+        if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -436,7 +435,7 @@ extension Temporal.SetWorkerDeploymentCurrentVersionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -445,10 +444,10 @@ extension Temporal.SetWorkerDeploymentCurrentVersionResponse: ProtobufMessage {
             previousDeploymentVersion: try FieldReader.message(raw.pointee.previous_deployment_version))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
-        raw.pointee.previous_version = writer.text(self.previousVersion)
-        raw.pointee.previous_deployment_version = writer.message(self.previousDeploymentVersion)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.previousDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.previousVersion.isEmpty { writer.text(2, self.previousVersion) }
+        if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
     }
 }
 
@@ -489,7 +488,7 @@ extension Temporal.SetWorkerDeploymentRampingVersionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -504,16 +503,16 @@ extension Temporal.SetWorkerDeploymentRampingVersionRequest: ProtobufMessage {
             allowNoPollers: raw.pointee.allow_no_pollers != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.build_id = writer.text(self.buildID)
-        raw.pointee.percentage = self.percentage
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.ignore_missing_task_queues = self.ignoreMissingTaskQueues ? 1 : 0
-        raw.pointee.allow_no_pollers = self.allowNoPollers ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.allowNoPollers { writer.varint(10, self.allowNoPollers ? 1 : 0) }
+        if !self.buildID.isEmpty { writer.text(8, self.buildID) }
+        if self.ignoreMissingTaskQueues { writer.varint(7, self.ignoreMissingTaskQueues ? 1 : 0) }
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.conflictToken.isEmpty { writer.bytes(5, self.conflictToken) }
+        if self.percentage != 0 { writer.fixed32(4, self.percentage.bitPattern) }
+        if !self.version.isEmpty { writer.text(3, self.version) }
+        if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -544,7 +543,7 @@ extension Temporal.SetWorkerDeploymentRampingVersionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -554,11 +553,11 @@ extension Temporal.SetWorkerDeploymentRampingVersionResponse: ProtobufMessage {
             previousPercentage: raw.pointee.previous_percentage)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
-        raw.pointee.previous_version = writer.text(self.previousVersion)
-        raw.pointee.previous_deployment_version = writer.message(self.previousDeploymentVersion)
-        raw.pointee.previous_percentage = self.previousPercentage
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.previousDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.previousPercentage != 0 { writer.fixed32(3, self.previousPercentage.bitPattern) }
+        if !self.previousVersion.isEmpty { writer.text(2, self.previousVersion) }
+        if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
     }
 }
 
@@ -598,7 +597,7 @@ extension Temporal.SetWorkerDeploymentManagerRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -609,12 +608,16 @@ extension Temporal.SetWorkerDeploymentManagerRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.SetWorkerDeploymentManagerRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.deployment_name = writer.text(self.deploymentName)
-        self.newManagerIdentity?.store(in: raw, writer)
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.conflictToken.isEmpty { writer.bytes(5, self.conflictToken) }
+        switch self.newManagerIdentity {
+        case .self_(let value)?: writer.varint(4, value ? 1 : 0)
+        case .managerIdentity(let value)?: writer.text(3, value)
+        default: break
+        }
+        if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -624,17 +627,6 @@ extension Temporal.SetWorkerDeploymentManagerRequest.NewManagerIdentity {
         case 3: .managerIdentity(try FieldReader.text(raw.pointee.manager_identity, "temporal.api.workflowservice.v1.SetWorkerDeploymentManagerRequest.manager_identity"))
         case 4: .self_(raw.pointee.`self` != 0)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.SetWorkerDeploymentManagerRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .managerIdentity(let value):
-            raw.pointee.new_manager_identity_case.rawValue = 3
-            raw.pointee.manager_identity = writer.textEvenIfEmpty(value)
-        case .self_(let value):
-            raw.pointee.new_manager_identity_case.rawValue = 4
-            raw.pointee.`self` = value ? 1 : 0
         }
     }
 }
@@ -662,7 +654,7 @@ extension Temporal.SetWorkerDeploymentManagerResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -670,9 +662,9 @@ extension Temporal.SetWorkerDeploymentManagerResponse: ProtobufMessage {
             previousManagerIdentity: try FieldReader.text(raw.pointee.previous_manager_identity, "temporal.api.workflowservice.v1.SetWorkerDeploymentManagerResponse.previous_manager_identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
-        raw.pointee.previous_manager_identity = writer.text(self.previousManagerIdentity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.previousManagerIdentity.isEmpty { writer.text(2, self.previousManagerIdentity) }
+        if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
     }
 }
 
@@ -703,7 +695,7 @@ extension Temporal.CreateWorkerDeploymentVersionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -713,11 +705,11 @@ extension Temporal.CreateWorkerDeploymentVersionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.CreateWorkerDeploymentVersionRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -739,13 +731,13 @@ extension Temporal.CreateWorkerDeploymentVersionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -776,7 +768,7 @@ extension Temporal.DescribeWorkerDeploymentVersionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -786,11 +778,11 @@ extension Temporal.DescribeWorkerDeploymentVersionRequest: ProtobufMessage {
             reportTaskQueueStats: raw.pointee.report_task_queue_stats != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
-        raw.pointee.report_task_queue_stats = self.reportTaskQueueStats ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.reportTaskQueueStats { writer.varint(4, self.reportTaskQueueStats ? 1 : 0) }
+        if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.version.isEmpty { writer.text(2, self.version) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -817,7 +809,7 @@ extension Temporal.DescribeWorkerDeploymentVersionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -825,10 +817,9 @@ extension Temporal.DescribeWorkerDeploymentVersionResponse: ProtobufMessage {
             versionTaskQueues: try FieldReader.list(raw.pointee.n_version_task_queues, raw.pointee.version_task_queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeWorkerDeploymentVersionResponse.version_task_queues") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.worker_deployment_version_info = writer.message(self.workerDeploymentVersionInfo)
-        raw.pointee.n_version_task_queues = self.versionTaskQueues.count
-        raw.pointee.version_task_queues = writer.list(self.versionTaskQueues) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.versionTaskQueues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.workerDeploymentVersionInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -860,12 +851,11 @@ extension Temporal.DescribeWorkerDeploymentVersionResponse.VersionTaskQueue: Pro
             statsByPriorityKey: try FieldReader.map(raw.pointee.n_stats_by_priority_key, raw.pointee.stats_by_priority_key) { (entry) throws(DecodingFailure) in (entry.pointee.key, try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.type = .init(rawValue: .init(truncatingIfNeeded: self.type.rawValue))
-        raw.pointee.stats = writer.message(self.stats)
-        raw.pointee.n_stats_by_priority_key = self.statsByPriorityKey.count
-        raw.pointee.stats_by_priority_key = writer.map(self.statsByPriorityKey, <) { (entry, key, value) in temporal__api__workflowservice__v1__describe_worker_deployment_version_response__version_task_queue__stats_by_priority_key_entry__init(entry); entry.pointee.key = key; entry.pointee.value = writer.present(value) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.statsByPriorityKey.isEmpty { for (key, element) in FieldWriter.descending(self.statsByPriorityKey) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if key != 0 { writer.varint(1, UInt64(truncatingIfNeeded: key)) }; writer.header(4, since: entry) } }
+        if let value = self.stats { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.type.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.type.rawValue)) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -898,7 +888,7 @@ extension Temporal.DeleteWorkerDeploymentVersionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -909,12 +899,12 @@ extension Temporal.DeleteWorkerDeploymentVersionRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.DeleteWorkerDeploymentVersionRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
-        raw.pointee.skip_drainage = self.skipDrainage ? 1 : 0
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if self.skipDrainage { writer.varint(3, self.skipDrainage ? 1 : 0) }
+        if !self.version.isEmpty { writer.text(2, self.version) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -936,13 +926,13 @@ extension Temporal.DeleteWorkerDeploymentVersionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -977,7 +967,7 @@ extension Temporal.UpdateWorkerDeploymentVersionMetadataRequest: ProtobufMessage
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -989,15 +979,13 @@ extension Temporal.UpdateWorkerDeploymentVersionMetadataRequest: ProtobufMessage
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.UpdateWorkerDeploymentVersionMetadataRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
-        raw.pointee.n_upsert_entries = self.upsertEntries.count
-        raw.pointee.upsert_entries = writer.map(self.upsertEntries, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__update_worker_deployment_version_metadata_request__upsert_entries_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.bytes(value) }
-        raw.pointee.n_remove_entries = self.removeEntries.count
-        raw.pointee.remove_entries = writer.list(self.removeEntries) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        for element in self.removeEntries.reversed() { writer.text(4, element) }
+        if !self.upsertEntries.isEmpty { for (key, element) in FieldWriter.descending(self.upsertEntries) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
+        if !self.version.isEmpty { writer.text(2, self.version) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1022,15 +1010,15 @@ extension Temporal.UpdateWorkerDeploymentVersionMetadataResponse: ProtobufMessag
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             metadata: try FieldReader.message(raw.pointee.metadata))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.metadata = writer.message(self.metadata)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.metadata { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1063,7 +1051,7 @@ extension Temporal.UpdateWorkflowExecutionOptionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1074,12 +1062,12 @@ extension Temporal.UpdateWorkflowExecutionOptionsRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.UpdateWorkflowExecutionOptionsRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.workflow_execution_options = writer.message(self.workflowExecutionOptions)
-        raw.pointee.update_mask = writer.message(self.updateMask)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowExecutionOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1106,7 +1094,7 @@ extension Temporal.UpdateWorkflowExecutionOptionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1114,8 +1102,8 @@ extension Temporal.UpdateWorkflowExecutionOptionsResponse: ProtobufMessage {
             updateTime: try FieldReader.message(raw.pointee.update_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_execution_options = writer.message(self.workflowExecutionOptions)
-        raw.pointee.update_time = writer.message(self.updateTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.updateTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.workflowExecutionOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }

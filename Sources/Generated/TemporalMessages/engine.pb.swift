@@ -176,7 +176,7 @@ extension ExecutionCommand: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         switch raw.pointee.command_case.rawValue {
@@ -244,188 +244,68 @@ extension ExecutionCommand: ProtobufMessage {
         }
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
         switch self {
-        case .start(let value):
-            raw.pointee.command_case.rawValue = 1
-            raw.pointee.start = writer.present(value)
-        case .signal(let value):
-            raw.pointee.command_case.rawValue = 2
-            raw.pointee.signal = writer.present(value)
-        case .cancel(let value):
-            raw.pointee.command_case.rawValue = 3
-            raw.pointee.cancel = writer.present(value)
-        case .terminate(let value):
-            raw.pointee.command_case.rawValue = 4
-            raw.pointee.terminate = writer.present(value)
-        case .startWorkflowTask(let value):
-            raw.pointee.command_case.rawValue = 5
-            raw.pointee.start_workflow_task = writer.present(value)
-        case .returnWorkflowTask(let value):
-            raw.pointee.command_case.rawValue = 6
-            raw.pointee.return_workflow_task = writer.present(value)
-        case .completeWorkflowTask(let value):
-            raw.pointee.command_case.rawValue = 7
-            raw.pointee.complete_workflow_task = writer.present(value)
-        case .failWorkflowTask(let value):
-            raw.pointee.command_case.rawValue = 8
-            raw.pointee.fail_workflow_task = writer.present(value)
-        case .startActivity(let value):
-            raw.pointee.command_case.rawValue = 9
-            raw.pointee.start_activity = writer.present(value)
-        case .returnActivity(let value):
-            raw.pointee.command_case.rawValue = 10
-            raw.pointee.return_activity = writer.present(value)
-        case .endActivity(let value):
-            raw.pointee.command_case.rawValue = 11
-            raw.pointee.end_activity = writer.present(value)
-        case .heartbeat(let value):
-            raw.pointee.command_case.rawValue = 12
-            raw.pointee.heartbeat = writer.present(value)
-        case .advance(let value):
-            raw.pointee.command_case.rawValue = 13
-            raw.pointee.advance = writer.present(value)
-        case .searchAttributes(let value):
-            raw.pointee.command_case.rawValue = 14
-            raw.pointee.search_attributes = writer.present(value)
-        case .update(let value):
-            raw.pointee.command_case.rawValue = 15
-            raw.pointee.update = writer.present(value)
-        case .reset(let value):
-            raw.pointee.command_case.rawValue = 16
-            raw.pointee.reset = writer.present(value)
-        case .pauseActivity(let value):
-            raw.pointee.command_case.rawValue = 17
-            raw.pointee.pause_activity = writer.present(value)
-        case .unpauseActivity(let value):
-            raw.pointee.command_case.rawValue = 18
-            raw.pointee.unpause_activity = writer.present(value)
-        case .resetActivity(let value):
-            raw.pointee.command_case.rawValue = 19
-            raw.pointee.reset_activity = writer.present(value)
-        case .activityOptions(let value):
-            raw.pointee.command_case.rawValue = 20
-            raw.pointee.activity_options = writer.present(value)
-        case .reclaimTask(let value):
-            raw.pointee.command_case.rawValue = 21
-            raw.pointee.reclaim_task = writer.present(value)
-        case .adoptFunctions(let value):
-            raw.pointee.command_case.rawValue = 22
-            raw.pointee.adopt_functions = writer.present(value)
-        case .resetPiece(let value):
-            raw.pointee.command_case.rawValue = 23
-            raw.pointee.reset_piece = writer.present(value)
-        case .resetStickyQueue(let value):
-            raw.pointee.command_case.rawValue = 24
-            raw.pointee.reset_sticky_queue = writer.present(value)
-        case .raiseLevel(let value):
-            raw.pointee.command_case.rawValue = 25
-            raw.pointee.raise_level = writer.present(value)
-        case .announceQuery(let value):
-            raw.pointee.command_case.rawValue = 26
-            raw.pointee.announce_query = writer.present(value)
-        case .registerNamespace(let value):
-            raw.pointee.command_case.rawValue = 27
-            raw.pointee.register_namespace = writer.present(value)
-        case .updateNamespace(let value):
-            raw.pointee.command_case.rawValue = 28
-            raw.pointee.update_namespace = writer.present(value)
-        case .deleteNamespace(let value):
-            raw.pointee.command_case.rawValue = 29
-            raw.pointee.delete_namespace = writer.present(value)
-        case .delete(let value):
-            raw.pointee.command_case.rawValue = 30
-            raw.pointee.delete_ = writer.present(value)
-        case .park(let value):
-            raw.pointee.command_case.rawValue = 31
-            raw.pointee.park = writer.present(value)
-        case .createSchedule(let value):
-            raw.pointee.command_case.rawValue = 32
-            raw.pointee.create_schedule = writer.present(value)
-        case .updateSchedule(let value):
-            raw.pointee.command_case.rawValue = 33
-            raw.pointee.update_schedule = writer.present(value)
-        case .patchSchedule(let value):
-            raw.pointee.command_case.rawValue = 34
-            raw.pointee.patch_schedule = writer.present(value)
-        case .deleteSchedule(let value):
-            raw.pointee.command_case.rawValue = 35
-            raw.pointee.delete_schedule = writer.present(value)
-        case .advanceSchedule(let value):
-            raw.pointee.command_case.rawValue = 36
-            raw.pointee.advance_schedule = writer.present(value)
-        case .timeZone(let value):
-            raw.pointee.command_case.rawValue = 37
-            raw.pointee.time_zone = writer.present(value)
-        case .pause(let value):
-            raw.pointee.command_case.rawValue = 95
-            raw.pointee.pause = writer.present(value)
-        case .unpause(let value):
-            raw.pointee.command_case.rawValue = 96
-            raw.pointee.unpause = writer.present(value)
-        case .startStandaloneOperation(let value):
-            raw.pointee.command_case.rawValue = 110
-            raw.pointee.start_standalone_operation = writer.present(value)
-        case .cancelStandaloneOperation(let value):
-            raw.pointee.command_case.rawValue = 111
-            raw.pointee.cancel_standalone_operation = writer.present(value)
-        case .terminateStandaloneOperation(let value):
-            raw.pointee.command_case.rawValue = 112
-            raw.pointee.terminate_standalone_operation = writer.present(value)
-        case .deleteStandaloneOperation(let value):
-            raw.pointee.command_case.rawValue = 113
-            raw.pointee.delete_standalone_operation = writer.present(value)
-        case .putEndpoint(let value):
-            raw.pointee.command_case.rawValue = 80
-            raw.pointee.put_endpoint = writer.present(value)
-        case .deleteEndpoint(let value):
-            raw.pointee.command_case.rawValue = 81
-            raw.pointee.delete_endpoint = writer.present(value)
-        case .endNexusAttempt(let value):
-            raw.pointee.command_case.rawValue = 82
-            raw.pointee.end_nexus_attempt = writer.present(value)
-        case .completeOperation(let value):
-            raw.pointee.command_case.rawValue = 83
-            raw.pointee.complete_operation = writer.present(value)
-        case .startStandaloneActivity(let value):
-            raw.pointee.command_case.rawValue = 70
-            raw.pointee.start_standalone_activity = writer.present(value)
-        case .cancelStandaloneActivity(let value):
-            raw.pointee.command_case.rawValue = 71
-            raw.pointee.cancel_standalone_activity = writer.present(value)
-        case .terminateStandaloneActivity(let value):
-            raw.pointee.command_case.rawValue = 72
-            raw.pointee.terminate_standalone_activity = writer.present(value)
-        case .deleteStandaloneActivity(let value):
-            raw.pointee.command_case.rawValue = 73
-            raw.pointee.delete_standalone_activity = writer.present(value)
-        case .deployment(let value):
-            raw.pointee.command_case.rawValue = 60
-            raw.pointee.deployment = writer.present(value)
-        case .runOptions(let value):
-            raw.pointee.command_case.rawValue = 61
-            raw.pointee.run_options = writer.present(value)
-        case .configureQueue(let value):
-            raw.pointee.command_case.rawValue = 40
-            raw.pointee.configure_queue = writer.present(value)
-        case .admit(let value):
-            raw.pointee.command_case.rawValue = 41
-            raw.pointee.admit = writer.present(value)
-        case .endCount(let value):
-            raw.pointee.command_case.rawValue = 42
-            raw.pointee.end_count = writer.present(value)
-        case .startBatch(let value):
-            raw.pointee.command_case.rawValue = 43
-            raw.pointee.start_batch = writer.present(value)
-        case .batchStep(let value):
-            raw.pointee.command_case.rawValue = 44
-            raw.pointee.batch_step = writer.present(value)
-        case .endBatch(let value):
-            raw.pointee.command_case.rawValue = 45
-            raw.pointee.end_batch = writer.present(value)
-        case .reportTrouble(let value):
-            raw.pointee.command_case.rawValue = 46
-            raw.pointee.report_trouble = writer.present(value)
+        case .deleteStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(113, since: mark) }
+        case .terminateStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(112, since: mark) }
+        case .cancelStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(111, since: mark) }
+        case .startStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(110, since: mark) }
+        case .unpause(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(96, since: mark) }
+        case .pause(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(95, since: mark) }
+        case .completeOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(83, since: mark) }
+        case .endNexusAttempt(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(82, since: mark) }
+        case .deleteEndpoint(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(81, since: mark) }
+        case .putEndpoint(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(80, since: mark) }
+        case .deleteStandaloneActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(73, since: mark) }
+        case .terminateStandaloneActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(72, since: mark) }
+        case .cancelStandaloneActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(71, since: mark) }
+        case .startStandaloneActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(70, since: mark) }
+        case .runOptions(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(61, since: mark) }
+        case .deployment(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(60, since: mark) }
+        case .reportTrouble(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(46, since: mark) }
+        case .endBatch(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(45, since: mark) }
+        case .batchStep(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(44, since: mark) }
+        case .startBatch(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(43, since: mark) }
+        case .endCount(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(42, since: mark) }
+        case .admit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(41, since: mark) }
+        case .configureQueue(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(40, since: mark) }
+        case .timeZone(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(37, since: mark) }
+        case .advanceSchedule(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(36, since: mark) }
+        case .deleteSchedule(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(35, since: mark) }
+        case .patchSchedule(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(34, since: mark) }
+        case .updateSchedule(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(33, since: mark) }
+        case .createSchedule(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(32, since: mark) }
+        case .park(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(31, since: mark) }
+        case .delete(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(30, since: mark) }
+        case .deleteNamespace(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(29, since: mark) }
+        case .updateNamespace(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(28, since: mark) }
+        case .registerNamespace(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(27, since: mark) }
+        case .announceQuery(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(26, since: mark) }
+        case .raiseLevel(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(25, since: mark) }
+        case .resetStickyQueue(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(24, since: mark) }
+        case .resetPiece(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(23, since: mark) }
+        case .adoptFunctions(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(22, since: mark) }
+        case .reclaimTask(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(21, since: mark) }
+        case .activityOptions(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(20, since: mark) }
+        case .resetActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) }
+        case .unpauseActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) }
+        case .pauseActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) }
+        case .reset(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) }
+        case .update(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) }
+        case .searchAttributes(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
+        case .advance(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) }
+        case .heartbeat(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) }
+        case .endActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) }
+        case .returnActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
+        case .startActivity(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
+        case .failWorkflowTask(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
+        case .completeWorkflowTask(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
+        case .returnWorkflowTask(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .startWorkflowTask(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .terminate(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
+        case .cancel(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        case .signal(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .start(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
         }
     }
 }
@@ -463,7 +343,7 @@ extension TaskToken: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -474,12 +354,12 @@ extension TaskToken: ProtobufMessage {
             check: raw.pointee.check)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.started_index = self.startedIndex.rawValue
-        raw.pointee.workflow_hash = self.workflowHash
-        raw.pointee.check = self.check
+    public func write(to writer: inout FieldWriter) {
+        if self.check != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.check)) }
+        if self.workflowHash != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.workflowHash)) }
+        if self.startedIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if self.scheduledEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -516,7 +396,7 @@ extension TaskOffer: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -528,43 +408,86 @@ extension TaskOffer: ProtobufMessage {
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.queue = writer.text(self.queue)
-        raw.pointee.for_activities = self.isForActivities ? 1 : 0
-        raw.pointee.from_sticky_queue = self.isFromStickyQueue ? 1 : 0
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.version = writer.text(self.version)
+    public func write(to writer: inout FieldWriter) {
+        if !self.version.isEmpty { writer.text(60, self.version) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if self.isFromStickyQueue { writer.varint(3, self.isFromStickyQueue ? 1 : 0) }
+        if self.isForActivities { writer.varint(2, self.isForActivities ? 1 : 0) }
+        if !self.queue.isEmpty { writer.text(1, self.queue) }
     }
 }
 
 extension ExecutionCommand {
     public struct Start: Equatable, Sendable {
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var runID: String
+            @usableFromInline var request: Temporal.StartWorkflowExecutionRequest
+            @usableFromInline var signal: Temporal.SignalWorkflowExecutionRequest?
+            @usableFromInline var update: Temporal.UpdateWorkflowExecutionRequest?
+            @usableFromInline var parent: ParentExecution?
+            @usableFromInline var former: FormerRun?
+            @usableFromInline var function: FunctionState?
+            @usableFromInline var outcome: ScheduleOutcome?
+            init(runID: String, request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest?, update: Temporal.UpdateWorkflowExecutionRequest?, parent: ParentExecution?, former: FormerRun?, function: FunctionState?, outcome: ScheduleOutcome?) {
+                self.runID = runID
+                self.request = request
+                self.signal = signal
+                self.update = update
+                self.parent = parent
+                self.former = former
+                self.function = function
+                self.outcome = outcome
+            }
+        }
+
+        @usableFromInline var _fields: Fields
         /// Drawn by the node that was asked.
-        public var runID: String
-        public var request: Temporal.StartWorkflowExecutionRequest
+        @inlinable public var runID: String {
+            _read { yield _fields.runID }
+            _modify { _own(); yield &_fields.runID }
+        }
+        @inlinable public var request: Temporal.StartWorkflowExecutionRequest {
+            _read { yield _fields.request }
+            _modify { _own(); yield &_fields.request }
+        }
         /// Of SignalWithStart.
-        public var signal: Temporal.SignalWorkflowExecutionRequest?
+        @inlinable public var signal: Temporal.SignalWorkflowExecutionRequest? {
+            _read { yield _fields.signal }
+            _modify { _own(); yield &_fields.signal }
+        }
         /// Of a start with an update.
-        public var update: Temporal.UpdateWorkflowExecutionRequest?
-        public var parent: ParentExecution?
+        @inlinable public var update: Temporal.UpdateWorkflowExecutionRequest? {
+            _read { yield _fields.update }
+            _modify { _own(); yield &_fields.update }
+        }
+        @inlinable public var parent: ParentExecution? {
+            _read { yield _fields.parent }
+            _modify { _own(); yield &_fields.parent }
+        }
         /// None: as long as no run was forgotten, or when it does not matter.
-        public var former: FormerRun?
+        @inlinable public var former: FormerRun? {
+            _read { yield _fields.former }
+            _modify { _own(); yield &_fields.former }
+        }
         /// A function inside a node executes the run.
-        public var function: FunctionState?
+        @inlinable public var function: FunctionState? {
+            _read { yield _fields.function }
+            _modify { _own(); yield &_fields.function }
+        }
         /// Of the earlier runs of its schedule.
-        public var outcome: ScheduleOutcome?
+        @inlinable public var outcome: ScheduleOutcome? {
+            _read { yield _fields.outcome }
+            _modify { _own(); yield &_fields.outcome }
+        }
 
         public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, outcome: ScheduleOutcome? = nil) {
-            self.runID = runID
-            self.request = request
-            self.signal = signal
-            self.update = update
-            self.parent = parent
-            self.former = former
-            self.function = function
-            self.outcome = outcome
+            _fields = Fields(runID: runID, request: request, signal: signal, update: update, parent: parent, former: former, function: function, outcome: outcome)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(runID: _fields.runID, request: _fields.request, signal: _fields.signal, update: _fields.update, parent: _fields.parent, former: _fields.former, function: _fields.function, outcome: _fields.outcome) }
+        public static func == (one: Self, other: Self) -> Bool { FieldWriter.encode { one.write(to: &$0) } == FieldWriter.encode { other.write(to: &$0) } }
     }
 }
 
@@ -584,15 +507,15 @@ extension ExecutionCommand.Start: ProtobufMapped {
             outcome: try FieldReader.message(raw.pointee.outcome))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.signal = writer.message(self.signal)
-        raw.pointee.update = writer.message(self.update)
-        raw.pointee.parent = writer.message(self.parent)
-        raw.pointee.former = writer.message(self.former)
-        raw.pointee.function = writer.message(self.function)
-        raw.pointee.outcome = writer.message(self.outcome)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(100, since: mark) } }
+        if let value = self.function { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.former { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.parent { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.update { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.signal { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -622,9 +545,9 @@ extension ExecutionCommand.AdoptFunctions: ProtobufMapped {
             keepsTimeoutReasons: raw.pointee.keeps_timeout_reasons != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.count = self.count
-        raw.pointee.keeps_timeout_reasons = self.keepsTimeoutReasons ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.keepsTimeoutReasons { writer.varint(2, self.keepsTimeoutReasons ? 1 : 0) }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }
 }
 
@@ -661,7 +584,7 @@ extension FormerRun: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -673,13 +596,13 @@ extension FormerRun: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.FormerRun.workflow_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.known_index = self.knownIndex.rawValue
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.workflowID.isEmpty { writer.text(6, self.workflowID) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.runID.isEmpty { writer.text(4, self.runID) }
+        if self.status.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if self.run.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+        if self.knownIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.knownIndex.rawValue)) }
     }
 }
 
@@ -703,8 +626,8 @@ extension ExecutionCommand.RaiseLevel: ProtobufMapped {
             level: raw.pointee.level)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.level = self.level
+    public func write(to writer: inout FieldWriter) {
+        if self.level != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.level)) }
     }
 }
 
@@ -735,10 +658,10 @@ extension ExecutionCommand.AnnounceQuery: ProtobufMapped {
             query: FieldReader.bytes(raw.pointee.query))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.query_id = writer.text(self.queryID)
-        raw.pointee.query = writer.bytes(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.bytes(3, self.query) }
+        if !self.queryID.isEmpty { writer.text(2, self.queryID) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -768,7 +691,7 @@ extension MachineState: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -777,10 +700,10 @@ extension MachineState: ProtobufMessage {
             newestForgotten: try FieldReader.identifier(raw.pointee.newest_forgotten, "raftoral.engine.MachineState.newest_forgotten"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.level = self.level
-        raw.pointee.highest_namespace = self.highestNamespace
-        raw.pointee.newest_forgotten = self.newestForgotten.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.newestForgotten.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.newestForgotten.rawValue)) }
+        if self.highestNamespace != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.highestNamespace)) }
+        if self.level != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.level)) }
     }
 }
 
@@ -828,7 +751,7 @@ extension NamespaceRecord: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -845,21 +768,18 @@ extension NamespaceRecord: ProtobufMessage {
             queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.number = self.number
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.id = writer.text(self.id)
-        raw.pointee.deprecated = self.isDeprecated ? 1 : 0
-        raw.pointee.description = writer.text(self.description)
-        raw.pointee.owner_email = writer.text(self.ownerEmail)
-        raw.pointee.n_data = self.data.count
-        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__namespace_record__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.retention_milliseconds = self.retentionMilliseconds
-        raw.pointee.expired_milliseconds = self.expiredMilliseconds
-        raw.pointee.n_search_attributes = self.searchAttributes.count
-        raw.pointee.search_attributes = writer.map(self.searchAttributes, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__namespace_record__search_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
-        raw.pointee.n_queues = self.queues.count
-        raw.pointee.queues = writer.list(self.queues) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.queues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(11, since: mark) } }
+        if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(10, since: entry) } }
+        if self.expiredMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.expiredMilliseconds)) }
+        if self.retentionMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.retentionMilliseconds)) }
+        if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(7, since: entry) } }
+        if !self.ownerEmail.isEmpty { writer.text(6, self.ownerEmail) }
+        if !self.description.isEmpty { writer.text(5, self.description) }
+        if self.isDeprecated { writer.varint(4, self.isDeprecated ? 1 : 0) }
+        if !self.id.isEmpty { writer.text(3, self.id) }
+        if !self.name.isEmpty { writer.text(2, self.name) }
+        if self.number != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.number)) }
     }
 }
 
@@ -895,7 +815,7 @@ extension QueueSettings: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -907,13 +827,13 @@ extension QueueSettings: ProtobufMessage {
             countingIndex: try FieldReader.identifier(raw.pointee.counting_index, "raftoral.engine.QueueSettings.counting_index"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.kind = .init(rawValue: .init(truncatingIfNeeded: self.kind.rawValue))
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.config = writer.present(self.config)
-        raw.pointee.key_limit = writer.message(self.keyLimit)
-        raw.pointee.attribute = writer.text(self.attribute)
-        raw.pointee.counting_index = self.countingIndex.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.countingIndex.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.countingIndex.rawValue)) }
+        if !self.attribute.isEmpty { writer.text(5, self.attribute) }
+        if let value = self.keyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        do { let mark = writer.count; self.config.write(to: &writer); writer.header(3, since: mark) }
+        if !self.name.isEmpty { writer.text(2, self.name) }
+        if self.kind.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
     }
 }
 
@@ -946,11 +866,11 @@ extension ExecutionCommand.ConfigureQueue: ProtobufMapped {
             attribute: try FieldReader.text(raw.pointee.attribute, "raftoral.engine.ConfigureQueue.attribute"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.kind = .init(rawValue: .init(truncatingIfNeeded: self.kind.rawValue))
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.key_limit = writer.message(self.keyLimit)
-        raw.pointee.attribute = writer.text(self.attribute)
+    public func write(to writer: inout FieldWriter) {
+        if !self.attribute.isEmpty { writer.text(4, self.attribute) }
+        if let value = self.keyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
+        if self.kind.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
     }
 }
 
@@ -980,7 +900,7 @@ extension Slot: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -989,10 +909,10 @@ extension Slot: ProtobufMessage {
             waitingMilliseconds: raw.pointee.waiting_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.queue = writer.text(self.queue)
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.waiting_milliseconds = self.waitingMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.waitingMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.waitingMilliseconds)) }
+        if !self.key.isEmpty { writer.text(2, self.key) }
+        if !self.queue.isEmpty { writer.text(1, self.queue) }
     }
 }
 
@@ -1020,9 +940,9 @@ extension ExecutionCommand.Admit: ProtobufMapped {
             onlyCounts: raw.pointee.only_counts != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.only_counts = self.onlyCounts ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.onlyCounts { writer.varint(2, self.onlyCounts ? 1 : 0) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -1049,9 +969,9 @@ extension ExecutionCommand.EndCount: ProtobufMapped {
             countingIndex: try FieldReader.identifier(raw.pointee.counting_index, "raftoral.engine.EndCount.counting_index"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.type = writer.text(self.type)
-        raw.pointee.counting_index = self.countingIndex.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.countingIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.countingIndex.rawValue)) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
     }
 }
 
@@ -1092,10 +1012,20 @@ extension ExecutionCommand.Deployment: ProtobufMapped {
             unpolledBuildIDs: try FieldReader.list(raw.pointee.n_unpolled_build_ids, raw.pointee.unpolled_build_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.ChangeDeployment.unpolled_build_ids") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.action?.store(in: raw, writer)
-        raw.pointee.n_unpolled_build_ids = self.unpolledBuildIDs.count
-        raw.pointee.unpolled_build_ids = writer.list(self.unpolledBuildIDs) { element in writer.textEvenIfEmpty(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.unpolledBuildIDs.reversed() { writer.text(10, element) }
+        switch self.action {
+        case .setMetadata(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
+        case .deleteVersion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
+        case .createVersion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
+        case .setManager(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .setRamping(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .setCurrent(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
+        case .delete(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        case .create(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .join(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -1112,38 +1042,6 @@ extension ExecutionCommand.Deployment.Action {
         case 8: .deleteVersion(try FieldReader.present(raw.pointee.delete_version, "raftoral.engine.ChangeDeployment.delete_version"))
         case 9: .setMetadata(try FieldReader.present(raw.pointee.set_metadata, "raftoral.engine.ChangeDeployment.set_metadata"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<ExecutionCommand.Deployment.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .join(let value):
-            raw.pointee.action_case.rawValue = 1
-            raw.pointee.join = writer.present(value)
-        case .create(let value):
-            raw.pointee.action_case.rawValue = 2
-            raw.pointee.create = writer.present(value)
-        case .delete(let value):
-            raw.pointee.action_case.rawValue = 3
-            raw.pointee.delete_ = writer.present(value)
-        case .setCurrent(let value):
-            raw.pointee.action_case.rawValue = 4
-            raw.pointee.set_current = writer.present(value)
-        case .setRamping(let value):
-            raw.pointee.action_case.rawValue = 5
-            raw.pointee.set_ramping = writer.present(value)
-        case .setManager(let value):
-            raw.pointee.action_case.rawValue = 6
-            raw.pointee.set_manager = writer.present(value)
-        case .createVersion(let value):
-            raw.pointee.action_case.rawValue = 7
-            raw.pointee.create_version = writer.present(value)
-        case .deleteVersion(let value):
-            raw.pointee.action_case.rawValue = 8
-            raw.pointee.delete_version = writer.present(value)
-        case .setMetadata(let value):
-            raw.pointee.action_case.rawValue = 9
-            raw.pointee.set_metadata = writer.present(value)
         }
     }
 }
@@ -1172,7 +1070,7 @@ extension JoinVersion: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1181,10 +1079,10 @@ extension JoinVersion: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.JoinVersion.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.queue = writer.present(self.queue)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        do { let mark = writer.count; self.queue.write(to: &writer); writer.header(2, since: mark) }
+        if !self.version.isEmpty { writer.text(1, self.version) }
     }
 }
 
@@ -1211,9 +1109,9 @@ extension ExecutionCommand.RunOptions: ProtobufMapped {
             firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.ChangeRunOptions.first_run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.first_run_id = writer.text(self.firstRunID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.firstRunID.isEmpty { writer.text(2, self.firstRunID) }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -1263,7 +1161,7 @@ extension BatchJob: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1281,19 +1179,19 @@ extension BatchJob: ProtobufMessage {
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchJob.problem"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.number = self.number.rawValue
-        raw.pointee.namespace_ = self.namespace
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.fingerprint = self.fingerprint
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.started_milliseconds = self.startedMilliseconds
-        raw.pointee.closed_milliseconds = self.closedMilliseconds
-        raw.pointee.total_count = self.totalCount
-        raw.pointee.completed_count = self.completedCount
-        raw.pointee.failed_count = self.failedCount
-        raw.pointee.position = writer.message(self.position)
-        raw.pointee.problem = writer.text(self.problem)
+    public func write(to writer: inout FieldWriter) {
+        if !self.problem.isEmpty { writer.text(12, self.problem) }
+        if let value = self.position { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if self.failedCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.failedCount)) }
+        if self.completedCount != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.completedCount)) }
+        if self.totalCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.totalCount)) }
+        if self.closedMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.closedMilliseconds)) }
+        if self.startedMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        if self.state.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if self.fingerprint != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.fingerprint)) }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(3, since: mark) }
+        if self.namespace != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.namespace)) }
+        if self.number.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.number.rawValue)) }
     }
 }
 
@@ -1327,11 +1225,11 @@ extension ExecutionCommand.StartBatch: ProtobufMapped {
             fingerprint: raw.pointee.fingerprint)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.total_count = self.totalCount
-        raw.pointee.position = writer.message(self.position)
-        raw.pointee.fingerprint = self.fingerprint
+    public func write(to writer: inout FieldWriter) {
+        if self.fingerprint != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.fingerprint)) }
+        if let value = self.position { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.totalCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.totalCount)) }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -1378,15 +1276,14 @@ extension ExecutionCommand.BatchStep: ProtobufMapped {
             mayWait: raw.pointee.may_wait != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.job = self.job.rawValue
-        raw.pointee.done_count = self.doneCount
-        raw.pointee.n_commands = self.commands.count
-        raw.pointee.commands = writer.list(self.commands) { element in writer.bytes(element) }
-        raw.pointee.position = writer.message(self.position)
-        raw.pointee.problem = writer.text(self.problem)
-        raw.pointee.first_run_id = writer.text(self.firstRunID)
-        raw.pointee.may_wait = self.mayWait ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.mayWait { writer.varint(7, self.mayWait ? 1 : 0) }
+        if !self.firstRunID.isEmpty { writer.text(6, self.firstRunID) }
+        if !self.problem.isEmpty { writer.text(5, self.problem) }
+        if let value = self.position { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        for element in self.commands.reversed() { writer.bytes(3, element) }
+        if self.doneCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.doneCount)) }
+        if self.job.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.job.rawValue)) }
     }
 }
 
@@ -1413,9 +1310,9 @@ extension ExecutionCommand.EndBatch: ProtobufMapped {
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.EndBatch.problem"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.job_id = writer.text(self.jobID)
-        raw.pointee.problem = writer.text(self.problem)
+    public func write(to writer: inout FieldWriter) {
+        if !self.problem.isEmpty { writer.text(2, self.problem) }
+        if !self.jobID.isEmpty { writer.text(1, self.jobID) }
     }
 }
 
@@ -1439,8 +1336,8 @@ extension ExecutionCommand.RegisterNamespace: ProtobufMapped {
             record: try FieldReader.messageOrBlank(raw.pointee.record))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.record = writer.present(self.record)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.record.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -1478,13 +1375,12 @@ extension ExecutionCommand.UpdateNamespace: ProtobufMapped {
             deprecates: raw.pointee.deprecates != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.description = writer.text(self.description)
-        raw.pointee.owner_email = writer.text(self.ownerEmail)
-        raw.pointee.n_data = self.data.count
-        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__update_namespace__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.retention_milliseconds = self.retentionMilliseconds
-        raw.pointee.deprecates = self.deprecates ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.deprecates { writer.varint(5, self.deprecates ? 1 : 0) }
+        if self.retentionMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.retentionMilliseconds)) }
+        if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
+        if !self.ownerEmail.isEmpty { writer.text(2, self.ownerEmail) }
+        if !self.description.isEmpty { writer.text(1, self.description) }
     }
 }
 
@@ -1509,8 +1405,8 @@ extension ExecutionCommand.DeleteNamespace: ProtobufMapped {
             id: try FieldReader.text(raw.pointee.id, "raftoral.engine.DeleteNamespace.id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.id = writer.text(self.id)
+    public func write(to writer: inout FieldWriter) {
+        if !self.id.isEmpty { writer.text(1, self.id) }
     }
 }
 
@@ -1534,8 +1430,8 @@ extension ExecutionCommand.Delete: ProtobufMapped {
             execution: try FieldReader.message(raw.pointee.execution))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.execution = writer.message(self.execution)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1562,9 +1458,9 @@ extension ExecutionCommand.Park: ProtobufMapped {
             eventCount: raw.pointee.event_count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.event_count = self.eventCount
+    public func write(to writer: inout FieldWriter) {
+        if self.eventCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventCount)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -1598,11 +1494,11 @@ extension ExecutionCommand.ReportTrouble: ProtobufMapped {
             position: raw.pointee.position)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.trouble = writer.message(self.trouble)
-        raw.pointee.position = self.position
+    public func write(to writer: inout FieldWriter) {
+        if self.position != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.position)) }
+        if let value = self.trouble { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -1635,7 +1531,7 @@ extension ListPosition: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1645,11 +1541,11 @@ extension ListPosition: ProtobufMessage {
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ListPosition.run"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.first_page_index = self.firstPageIndex.rawValue
-        raw.pointee.first_page_milliseconds = self.firstPageMilliseconds
-        raw.pointee.closed_milliseconds = self.closedMilliseconds
-        raw.pointee.run = self.run.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.run.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+        if self.closedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.closedMilliseconds)) }
+        if self.firstPageMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.firstPageMilliseconds)) }
+        if self.firstPageIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.firstPageIndex.rawValue)) }
     }
 }
 
@@ -1672,8 +1568,8 @@ extension ExecutionCommand.Update: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -1712,13 +1608,12 @@ extension ExecutionCommand.Reset: ProtobufMapped {
             nextRunID: try FieldReader.text(raw.pointee.next_run_id, "raftoral.engine.ResetExecution.next_run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.n_forgotten = self.forgotten.count
-        raw.pointee.forgotten = writer.list(self.forgotten) { element in writer.present(element) }
-        raw.pointee.piece_byte_count = self.pieceByteCount
-        raw.pointee.next_run_id = writer.text(self.nextRunID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextRunID.isEmpty { writer.text(5, self.nextRunID) }
+        if self.pieceByteCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.pieceByteCount)) }
+        for element in self.forgotten.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -1749,10 +1644,10 @@ extension ExecutionCommand.ResetPiece: ProtobufMapped {
             content: FieldReader.bytes(raw.pointee.content))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.offset = self.offset
-        raw.pointee.content = writer.bytes(self.content)
+    public func write(to writer: inout FieldWriter) {
+        if !self.content.isEmpty { writer.bytes(3, self.content) }
+        if self.offset != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.offset)) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -1775,16 +1670,15 @@ extension ForgottenRuns: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ForgottenRuns.runs") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_runs = self.runs.count
-        raw.pointee.runs = writer.list(self.runs) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1814,7 +1708,7 @@ extension ForgottenRun: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1823,10 +1717,10 @@ extension ForgottenRun: ProtobufMessage {
             history: FieldReader.bytes(raw.pointee.history))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.state = writer.bytes(self.state)
-        raw.pointee.history = writer.bytes(self.history)
+    public func write(to writer: inout FieldWriter) {
+        if !self.history.isEmpty { writer.bytes(3, self.history) }
+        if !self.state.isEmpty { writer.bytes(2, self.state) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -1850,8 +1744,8 @@ extension ExecutionCommand.ResetStickyQueue: ProtobufMapped {
             execution: try FieldReader.message(raw.pointee.execution))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.execution = writer.message(self.execution)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1874,8 +1768,8 @@ extension ExecutionCommand.PauseActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -1904,10 +1798,10 @@ extension ExecutionCommand.UnpauseActivity: ProtobufMapped {
             resetsHeartbeat: raw.pointee.resets_heartbeat != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.resets_attempts = self.resetsAttempts ? 1 : 0
-        raw.pointee.resets_heartbeat = self.resetsHeartbeat ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.resetsHeartbeat { writer.varint(3, self.resetsHeartbeat ? 1 : 0) }
+        if self.resetsAttempts { writer.varint(2, self.resetsAttempts ? 1 : 0) }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -1930,8 +1824,8 @@ extension ExecutionCommand.ResetActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -1954,8 +1848,8 @@ extension ExecutionCommand.ActivityOptions: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -1978,8 +1872,8 @@ extension ExecutionCommand.Signal: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2002,8 +1896,8 @@ extension ExecutionCommand.Cancel: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2026,8 +1920,8 @@ extension ExecutionCommand.Terminate: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2050,8 +1944,8 @@ extension ExecutionCommand.Pause: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2074,8 +1968,8 @@ extension ExecutionCommand.Unpause: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2118,14 +2012,14 @@ extension ExecutionCommand.StartWorkflowTask: ProtobufMapped {
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartTask.version"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.attempt = self.attempt
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.from_sticky_queue = self.isFromStickyQueue ? 1 : 0
-        raw.pointee.version = writer.text(self.version)
+    public func write(to writer: inout FieldWriter) {
+        if !self.version.isEmpty { writer.text(60, self.version) }
+        if self.isFromStickyQueue { writer.varint(6, self.isFromStickyQueue ? 1 : 0) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.scheduledEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -2149,8 +2043,8 @@ extension ExecutionCommand.ReturnWorkflowTask: ProtobufMapped {
             token: try FieldReader.messageOrBlank(raw.pointee.token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.token = writer.present(self.token)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2178,9 +2072,9 @@ extension ExecutionCommand.ReclaimTask: ProtobufMapped {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.ReclaimTask.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.token = writer.present(self.token)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(2, self.requestID) }
+        do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2210,11 +2104,10 @@ extension ExecutionCommand.CompleteWorkflowTask: ProtobufMapped {
             functions: try FieldReader.list(raw.pointee.n_functions, raw.pointee.functions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.CompleteWorkflowTask.functions") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.token = writer.present(self.token)
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.n_functions = self.functions.count
-        raw.pointee.functions = writer.list(self.functions) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.functions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
+        do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2240,7 +2133,7 @@ extension ChildFunction: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2248,9 +2141,9 @@ extension ChildFunction: ProtobufMessage {
             state: try FieldReader.message(raw.pointee.state))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.type = writer.text(self.type)
-        raw.pointee.state = writer.message(self.state)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.state { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.type.isEmpty { writer.text(1, self.type) }
     }
 }
 
@@ -2276,9 +2169,9 @@ extension ExecutionCommand.FailWorkflowTask: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.token = writer.present(self.token)
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
+        do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2321,14 +2214,14 @@ extension ExecutionCommand.StartActivity: ProtobufMapped {
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartActivity.version"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.attempt = self.attempt
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.version = writer.text(self.version)
+    public func write(to writer: inout FieldWriter) {
+        if !self.version.isEmpty { writer.text(60, self.version) }
+        if !self.taskQueue.isEmpty { writer.text(6, self.taskQueue) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.scheduledEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -2351,8 +2244,8 @@ extension ExecutionCommand.ReturnActivity: ProtobufMapped {
             token: try FieldReader.messageOrBlank(raw.pointee.token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.token = writer.present(self.token)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2382,7 +2275,7 @@ extension ActivityTarget: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2392,31 +2285,62 @@ extension ActivityTarget: ProtobufMessage {
             activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.engine.ActivityTarget.activity_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.token = writer.message(self.token)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.activity_id = writer.text(self.activityID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.activityID.isEmpty { writer.text(4, self.activityID) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if let value = self.token { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
 extension ExecutionCommand {
     public struct EndActivity: Equatable, Sendable {
-        public var target: ActivityTarget
-        public var identity: String
-        public var outcome: ActivityOutcome
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var target: ActivityTarget
+            @usableFromInline var identity: String
+            @usableFromInline var outcome: ActivityOutcome
+            @usableFromInline var content: [UInt8]
+            @usableFromInline var heartbeatDetails: [UInt8]
+            init(target: ActivityTarget, identity: String, outcome: ActivityOutcome, content: [UInt8], heartbeatDetails: [UInt8]) {
+                self.target = target
+                self.identity = identity
+                self.outcome = outcome
+                self.content = content
+                self.heartbeatDetails = heartbeatDetails
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var target: ActivityTarget {
+            _read { yield _fields.target }
+            _modify { _own(); yield &_fields.target }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var outcome: ActivityOutcome {
+            _read { yield _fields.outcome }
+            _modify { _own(); yield &_fields.outcome }
+        }
         /// Payloads of a result, payloads of a cancellation's details, or a failure.
-        public var content: [UInt8]
+        @inlinable public var content: [UInt8] {
+            _read { yield _fields.content }
+            _modify { _own(); yield &_fields.content }
+        }
         /// Of a failure.
-        public var heartbeatDetails: [UInt8]
+        @inlinable public var heartbeatDetails: [UInt8] {
+            _read { yield _fields.heartbeatDetails }
+            _modify { _own(); yield &_fields.heartbeatDetails }
+        }
 
         public init(target: ActivityTarget, identity: String = "", outcome: ActivityOutcome = .completed, content: [UInt8] = [], heartbeatDetails: [UInt8] = []) {
-            self.target = target
-            self.identity = identity
-            self.outcome = outcome
-            self.content = content
-            self.heartbeatDetails = heartbeatDetails
+            _fields = Fields(target: target, identity: identity, outcome: outcome, content: content, heartbeatDetails: heartbeatDetails)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(target: _fields.target, identity: _fields.identity, outcome: _fields.outcome, content: _fields.content, heartbeatDetails: _fields.heartbeatDetails) }
+        public static func == (one: Self, other: Self) -> Bool { FieldWriter.encode { one.write(to: &$0) } == FieldWriter.encode { other.write(to: &$0) } }
     }
 }
 
@@ -2433,12 +2357,12 @@ extension ExecutionCommand.EndActivity: ProtobufMapped {
             heartbeatDetails: FieldReader.bytes(raw.pointee.heartbeat_details))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.target = writer.present(self.target)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.outcome = .init(rawValue: .init(truncatingIfNeeded: self.outcome.rawValue))
-        raw.pointee.content = writer.bytes(self.content)
-        raw.pointee.heartbeat_details = writer.bytes(self.heartbeatDetails)
+    public func write(to writer: inout FieldWriter) {
+        if !self.heartbeatDetails.isEmpty { writer.bytes(5, self.heartbeatDetails) }
+        if !self.content.isEmpty { writer.bytes(4, self.content) }
+        if self.outcome.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.outcome.rawValue)) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        do { let mark = writer.count; self.target.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2467,10 +2391,10 @@ extension ExecutionCommand.Heartbeat: ProtobufMapped {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.Heartbeat.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.target = writer.present(self.target)
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.details.isEmpty { writer.bytes(2, self.details) }
+        do { let mark = writer.count; self.target.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -2498,9 +2422,9 @@ extension ExecutionCommand.Advance: ProtobufMapped {
             former: try FieldReader.message(raw.pointee.former))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.former = writer.message(self.former)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.former { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -2527,11 +2451,9 @@ extension ExecutionCommand.SearchAttributes: ProtobufMapped {
             removed: try FieldReader.list(raw.pointee.n_removed, raw.pointee.removed) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.ChangeSearchAttributes.removed") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_added = self.added.count
-        raw.pointee.added = writer.map(self.added, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__change_search_attributes__added_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
-        raw.pointee.n_removed = self.removed.count
-        raw.pointee.removed = writer.list(self.removed) { element in writer.textEvenIfEmpty(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.removed.reversed() { writer.text(2, element) }
+        if !self.added.isEmpty { for (key, element) in FieldWriter.descending(self.added) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -2557,7 +2479,7 @@ extension HistoryPosition: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2565,9 +2487,9 @@ extension HistoryPosition: ProtobufMessage {
             nextEventID: raw.pointee.next_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.next_event_id = self.nextEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.nextEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nextEventID)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -2743,7 +2665,7 @@ extension ExecutionState: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2802,74 +2724,70 @@ extension ExecutionState: ProtobufMessage {
             buildPlace: raw.pointee.build_place)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.request = writer.present(self.request)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.started_milliseconds = self.startedMilliseconds
-        raw.pointee.closed_milliseconds = self.closedMilliseconds
-        raw.pointee.closed_index = self.closedIndex.rawValue
-        raw.pointee.previous_started_event_id = self.previousStartedEventID
-        raw.pointee.sticky = writer.message(self.sticky)
-        raw.pointee.next_attempt = self.nextAttempt
-        raw.pointee.workflow_task = writer.message(self.workflowTask)
-        raw.pointee.n_activities = self.activities.count
-        raw.pointee.activities = writer.list(self.activities) { element in writer.present(element) }
-        raw.pointee.n_timers = self.timers.count
-        raw.pointee.timers = writer.list(self.timers) { element in writer.present(element) }
-        raw.pointee.n_buffered_events = self.bufferedEvents.count
-        raw.pointee.buffered_events = writer.list(self.bufferedEvents) { element in writer.present(element) }
-        raw.pointee.n_signal_request_ids = self.signalRequestIDs.count
-        raw.pointee.signal_request_ids = writer.list(self.signalRequestIDs) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.cancel_requested = self.isCancelRequested ? 1 : 0
-        raw.pointee.first_task_milliseconds = self.firstTaskMilliseconds
-        raw.pointee.expires_milliseconds = self.expiresMilliseconds
-        raw.pointee.first_run_id = writer.text(self.firstRunID)
-        raw.pointee.chain_expires_milliseconds = self.chainExpiresMilliseconds
-        raw.pointee.attempt = self.attempt
-        raw.pointee.parent = writer.message(self.parent)
-        raw.pointee.root = writer.message(self.root)
-        raw.pointee.n_children = self.children.count
-        raw.pointee.children = writer.list(self.children) { element in writer.present(element) }
-        raw.pointee.n_outbox = self.outbox.count
-        raw.pointee.outbox = writer.list(self.outbox) { element in writer.present(element) }
-        raw.pointee.n_updates = self.updates.count
-        raw.pointee.updates = writer.list(self.updates) { element in writer.present(element) }
-        raw.pointee.last_completion_result = writer.bytes(self.lastCompletionResult)
-        raw.pointee.reset_run = self.resetRun.rawValue
-        raw.pointee.reset_request_id = writer.text(self.resetRequestID)
-        raw.pointee.execution_milliseconds = self.executionMilliseconds
-        raw.pointee.event_count = self.eventCount
-        raw.pointee.history_byte_count = self.historyByteCount
-        raw.pointee.function = writer.message(self.function)
-        raw.pointee.n_signal_milliseconds = self.signalMilliseconds.count
-        raw.pointee.signal_milliseconds = writer.numbers(self.signalMilliseconds)
-        raw.pointee.inherited_signal_count = self.inheritedSignalCount
-        raw.pointee.spoilt_task_count = self.spoiltTaskCount
-        raw.pointee.queried_index = self.queriedIndex.rawValue
-        raw.pointee.outbox_milliseconds = self.outboxMilliseconds
-        raw.pointee.outbox_wait_milliseconds = self.outboxWaitMilliseconds
-        raw.pointee.n_attached_requests = self.attachedRequests.count
-        raw.pointee.attached_requests = writer.list(self.attachedRequests) { element in writer.present(element) }
-        raw.pointee.n_abandoned_activities = self.abandonedActivities.count
-        raw.pointee.abandoned_activities = writer.list(self.abandonedActivities) { element in writer.present(element) }
-        raw.pointee.n_reset_points = self.resetPoints.count
-        raw.pointee.reset_points = writer.list(self.resetPoints) { element in writer.present(element) }
-        raw.pointee.reset_run_id = writer.text(self.resetRunID)
-        raw.pointee.namespace_ = self.namespace
-        raw.pointee.deleted = self.isDeleted ? 1 : 0
-        self.versioningBox?.store(in: raw, writer)
-        raw.pointee.slot = writer.message(self.slot)
-        raw.pointee.trouble = writer.message(self.trouble)
-        raw.pointee.n_pauses = self.pauses.count
-        raw.pointee.pauses = writer.list(self.pauses) { element in writer.present(element) }
-        raw.pointee.n_operations = self.operations.count
-        raw.pointee.operations = writer.list(self.operations) { element in writer.present(element) }
-        raw.pointee.n_callbacks = self.callbacks.count
-        raw.pointee.callbacks = writer.list(self.callbacks) { element in writer.present(element) }
-        self.standalone?.store(in: raw, writer)
-        raw.pointee.transition_count = self.transitionCount
-        raw.pointee.build_place = self.buildPlace
+    public func write(to writer: inout FieldWriter) {
+        switch self.standalone {
+        case .operation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(110, since: mark) }
+        default: break
+        }
+        for element in self.pauses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(95, since: mark) } }
+        for element in self.callbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(81, since: mark) } }
+        for element in self.operations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(80, since: mark) } }
+        switch self.standalone {
+        case .activity(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(70, since: mark) }
+        default: break
+        }
+        switch self.versioningBox {
+        case .versioning(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(60, since: mark) }
+        default: break
+        }
+        if self.buildPlace != 0 { writer.varint(54, UInt64(truncatingIfNeeded: self.buildPlace)) }
+        if self.transitionCount != 0 { writer.varint(53, UInt64(truncatingIfNeeded: self.transitionCount)) }
+        if let value = self.trouble { do { let mark = writer.count; value.write(to: &writer); writer.header(48, since: mark) } }
+        if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(47, since: mark) } }
+        if self.isDeleted { writer.varint(46, self.isDeleted ? 1 : 0) }
+        if self.namespace != 0 { writer.varint(45, UInt64(truncatingIfNeeded: self.namespace)) }
+        if !self.resetRunID.isEmpty { writer.text(44, self.resetRunID) }
+        for element in self.resetPoints.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(43, since: mark) } }
+        for element in self.abandonedActivities.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(42, since: mark) } }
+        for element in self.attachedRequests.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(41, since: mark) } }
+        if self.outboxWaitMilliseconds != 0 { writer.varint(38, UInt64(truncatingIfNeeded: self.outboxWaitMilliseconds)) }
+        if self.outboxMilliseconds != 0 { writer.varint(37, UInt64(truncatingIfNeeded: self.outboxMilliseconds)) }
+        if self.queriedIndex.rawValue != 0 { writer.varint(36, UInt64(truncatingIfNeeded: self.queriedIndex.rawValue)) }
+        if self.spoiltTaskCount != 0 { writer.varint(35, UInt64(truncatingIfNeeded: self.spoiltTaskCount)) }
+        if self.inheritedSignalCount != 0 { writer.varint(34, UInt64(truncatingIfNeeded: self.inheritedSignalCount)) }
+        if !self.signalMilliseconds.isEmpty { let mark = writer.count; for element in self.signalMilliseconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(33, since: mark) }
+        if let value = self.function { do { let mark = writer.count; value.write(to: &writer); writer.header(32, since: mark) } }
+        if self.historyByteCount != 0 { writer.varint(31, UInt64(truncatingIfNeeded: self.historyByteCount)) }
+        if self.eventCount != 0 { writer.varint(30, UInt64(truncatingIfNeeded: self.eventCount)) }
+        if self.executionMilliseconds != 0 { writer.varint(29, UInt64(truncatingIfNeeded: self.executionMilliseconds)) }
+        if !self.resetRequestID.isEmpty { writer.text(28, self.resetRequestID) }
+        if self.resetRun.rawValue != 0 { writer.varint(27, UInt64(truncatingIfNeeded: self.resetRun.rawValue)) }
+        if !self.lastCompletionResult.isEmpty { writer.bytes(26, self.lastCompletionResult) }
+        for element in self.updates.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(25, since: mark) } }
+        for element in self.outbox.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(24, since: mark) } }
+        for element in self.children.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(23, since: mark) } }
+        if let value = self.root { do { let mark = writer.count; value.write(to: &writer); writer.header(22, since: mark) } }
+        if let value = self.parent { do { let mark = writer.count; value.write(to: &writer); writer.header(21, since: mark) } }
+        if self.attempt != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.chainExpiresMilliseconds != 0 { writer.varint(19, UInt64(truncatingIfNeeded: self.chainExpiresMilliseconds)) }
+        if !self.firstRunID.isEmpty { writer.text(18, self.firstRunID) }
+        if self.expiresMilliseconds != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.expiresMilliseconds)) }
+        if self.firstTaskMilliseconds != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.firstTaskMilliseconds)) }
+        if self.isCancelRequested { writer.varint(15, self.isCancelRequested ? 1 : 0) }
+        for element in self.signalRequestIDs.reversed() { writer.text(14, element) }
+        for element in self.bufferedEvents.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
+        for element in self.timers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(12, since: mark) } }
+        for element in self.activities.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.workflowTask { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if self.nextAttempt != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.nextAttempt)) }
+        if let value = self.sticky { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if self.previousStartedEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.previousStartedEventID)) }
+        if self.closedIndex.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.closedIndex.rawValue)) }
+        if self.closedMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.closedMilliseconds)) }
+        if self.startedMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        if self.status.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -2878,14 +2796,6 @@ extension ExecutionState.VersioningBox {
         switch raw.pointee.versioning_box_case.rawValue {
         case 60: .versioning(try FieldReader.present(raw.pointee.versioning, "raftoral.engine.ExecutionState.versioning"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<ExecutionState.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .versioning(let value):
-            raw.pointee.versioning_box_case.rawValue = 60
-            raw.pointee.versioning = writer.present(value)
         }
     }
 }
@@ -2898,46 +2808,81 @@ extension ExecutionState.Standalone {
         default: nil
         }
     }
-
-    func store(in raw: UnsafeMutablePointer<ExecutionState.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .activity(let value):
-            raw.pointee.standalone_case.rawValue = 70
-            raw.pointee.activity = writer.present(value)
-        case .operation(let value):
-            raw.pointee.standalone_case.rawValue = 110
-            raw.pointee.operation = writer.present(value)
-        }
-    }
 }
 
 /// Why the code of a run fails: its workflow task, or a step of its function. It only explains, and decides nothing.
 public struct Trouble: ComparedByEncoding {
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var count: Int32
+        @usableFromInline var sinceMilliseconds: Int64
+        @usableFromInline var cause: Temporal.WorkflowTaskFailedCause
+        @usableFromInline var isTimeout: Bool
+        @usableFromInline var failureType: String
+        @usableFromInline var message: String
+        @usableFromInline var buildID: String
+        @usableFromInline var step: String
+        @usableFromInline var position: UInt32
+        init(count: Int32, sinceMilliseconds: Int64, cause: Temporal.WorkflowTaskFailedCause, isTimeout: Bool, failureType: String, message: String, buildID: String, step: String, position: UInt32) {
+            self.count = count
+            self.sinceMilliseconds = sinceMilliseconds
+            self.cause = cause
+            self.isTimeout = isTimeout
+            self.failureType = failureType
+            self.message = message
+            self.buildID = buildID
+            self.step = step
+            self.position = position
+        }
+    }
+
+    @usableFromInline var _fields: Fields
     /// Of the failures in a row.
-    public var count: Int32
-    public var sinceMilliseconds: Int64
-    public var cause: Temporal.WorkflowTaskFailedCause
-    public var isTimeout: Bool
-    public var failureType: String
-    public var message: String
+    @inlinable public var count: Int32 {
+        _read { yield _fields.count }
+        _modify { _own(); yield &_fields.count }
+    }
+    @inlinable public var sinceMilliseconds: Int64 {
+        _read { yield _fields.sinceMilliseconds }
+        _modify { _own(); yield &_fields.sinceMilliseconds }
+    }
+    @inlinable public var cause: Temporal.WorkflowTaskFailedCause {
+        _read { yield _fields.cause }
+        _modify { _own(); yield &_fields.cause }
+    }
+    @inlinable public var isTimeout: Bool {
+        _read { yield _fields.isTimeout }
+        _modify { _own(); yield &_fields.isTimeout }
+    }
+    @inlinable public var failureType: String {
+        _read { yield _fields.failureType }
+        _modify { _own(); yield &_fields.failureType }
+    }
+    @inlinable public var message: String {
+        _read { yield _fields.message }
+        _modify { _own(); yield &_fields.message }
+    }
     /// Of the worker that failed first.
-    public var buildID: String
+    @inlinable public var buildID: String {
+        _read { yield _fields.buildID }
+        _modify { _own(); yield &_fields.buildID }
+    }
     /// Of a function; empty: its owner lacks the code.
-    public var step: String
+    @inlinable public var step: String {
+        _read { yield _fields.step }
+        _modify { _own(); yield &_fields.step }
+    }
     /// Of the step.
-    public var position: UInt32
+    @inlinable public var position: UInt32 {
+        _read { yield _fields.position }
+        _modify { _own(); yield &_fields.position }
+    }
 
     public init(count: Int32 = 0, sinceMilliseconds: Int64 = 0, cause: Temporal.WorkflowTaskFailedCause = .unspecified, isTimeout: Bool = false, failureType: String = "", message: String = "", buildID: String = "", step: String = "", position: UInt32 = 0) {
-        self.count = count
-        self.sinceMilliseconds = sinceMilliseconds
-        self.cause = cause
-        self.isTimeout = isTimeout
-        self.failureType = failureType
-        self.message = message
-        self.buildID = buildID
-        self.step = step
-        self.position = position
+        _fields = Fields(count: count, sinceMilliseconds: sinceMilliseconds, cause: cause, isTimeout: isTimeout, failureType: failureType, message: message, buildID: buildID, step: step, position: position)
     }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(count: _fields.count, sinceMilliseconds: _fields.sinceMilliseconds, cause: _fields.cause, isTimeout: _fields.isTimeout, failureType: _fields.failureType, message: _fields.message, buildID: _fields.buildID, step: _fields.step, position: _fields.position) }
 }
 
 extension Trouble: ProtobufMessage {
@@ -2951,7 +2896,7 @@ extension Trouble: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2966,16 +2911,16 @@ extension Trouble: ProtobufMessage {
             position: raw.pointee.position)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.count = self.count
-        raw.pointee.since_milliseconds = self.sinceMilliseconds
-        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
-        raw.pointee.is_timeout = self.isTimeout ? 1 : 0
-        raw.pointee.failure_type = writer.text(self.failureType)
-        raw.pointee.message = writer.text(self.message)
-        raw.pointee.build_id = writer.text(self.buildID)
-        raw.pointee.step = writer.text(self.step)
-        raw.pointee.position = self.position
+    public func write(to writer: inout FieldWriter) {
+        if self.position != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.position)) }
+        if !self.step.isEmpty { writer.text(8, self.step) }
+        if !self.buildID.isEmpty { writer.text(7, self.buildID) }
+        if !self.message.isEmpty { writer.text(6, self.message) }
+        if !self.failureType.isEmpty { writer.text(5, self.failureType) }
+        if self.isTimeout { writer.varint(4, self.isTimeout ? 1 : 0) }
+        if self.cause.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.cause.rawValue)) }
+        if self.sinceMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.sinceMilliseconds)) }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }
 }
 
@@ -3008,7 +2953,7 @@ extension WorkflowPause: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3020,13 +2965,13 @@ extension WorkflowPause: ProtobufMessage {
             unpauseRequestID: try FieldReader.text(raw.pointee.unpause_request_id, "raftoral.engine.WorkflowPause.unpause_request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.milliseconds = self.milliseconds
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.is_over = self.isOver ? 1 : 0
-        raw.pointee.unpause_request_id = writer.text(self.unpauseRequestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.unpauseRequestID.isEmpty { writer.text(6, self.unpauseRequestID) }
+        if self.isOver { writer.varint(5, self.isOver ? 1 : 0) }
+        if !self.requestID.isEmpty { writer.text(4, self.requestID) }
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if self.milliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.milliseconds)) }
     }
 }
 
@@ -3053,7 +2998,7 @@ extension AttachedRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3061,9 +3006,9 @@ extension AttachedRequest: ProtobufMessage {
             eventID: raw.pointee.event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.event_id = self.eventID
+    public func write(to writer: inout FieldWriter) {
+        if self.eventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventID)) }
+        if !self.requestID.isEmpty { writer.text(1, self.requestID) }
     }
 }
 
@@ -3105,7 +3050,7 @@ extension FunctionState: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3119,34 +3064,64 @@ extension FunctionState: ProtobufMessage {
             parkedEventCount: raw.pointee.parked_event_count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.version = self.version
-        raw.pointee.owner = self.owner.rawValue
-        raw.pointee.owner_incarnation = self.ownerIncarnation.rawValue
-        raw.pointee.epoch = self.epoch.rawValue
-        raw.pointee.stalled = writer.text(self.stalled)
-        raw.pointee.trace = writer.text(self.trace)
-        raw.pointee.timeout_reason = writer.text(self.timeoutReason)
-        raw.pointee.parked_event_count = self.parkedEventCount
+    public func write(to writer: inout FieldWriter) {
+        if self.parkedEventCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.parkedEventCount)) }
+        if !self.timeoutReason.isEmpty { writer.text(7, self.timeoutReason) }
+        if !self.trace.isEmpty { writer.text(6, self.trace) }
+        if !self.stalled.isEmpty { writer.text(5, self.stalled) }
+        if self.epoch.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
+        if self.ownerIncarnation.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.ownerIncarnation.rawValue)) }
+        if self.owner.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
+        if self.version != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.version)) }
     }
 }
 
 /// The run that has started this one as its child, with a command of its own.
 public struct ParentExecution: ComparedByEncoding {
-    public var run: LogIndex
-    public var initiatedEventID: Int64
-    public var execution: Temporal.WorkflowExecution
-    public var root: Temporal.WorkflowExecution?
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var run: LogIndex
+        @usableFromInline var initiatedEventID: Int64
+        @usableFromInline var execution: Temporal.WorkflowExecution
+        @usableFromInline var root: Temporal.WorkflowExecution?
+        @usableFromInline var slots: [Slot]
+        init(run: LogIndex, initiatedEventID: Int64, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution?, slots: [Slot]) {
+            self.run = run
+            self.initiatedEventID = initiatedEventID
+            self.execution = execution
+            self.root = root
+            self.slots = slots
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    @inlinable public var run: LogIndex {
+        _read { yield _fields.run }
+        _modify { _own(); yield &_fields.run }
+    }
+    @inlinable public var initiatedEventID: Int64 {
+        _read { yield _fields.initiatedEventID }
+        _modify { _own(); yield &_fields.initiatedEventID }
+    }
+    @inlinable public var execution: Temporal.WorkflowExecution {
+        _read { yield _fields.execution }
+        _modify { _own(); yield &_fields.execution }
+    }
+    @inlinable public var root: Temporal.WorkflowExecution? {
+        _read { yield _fields.root }
+        _modify { _own(); yield &_fields.root }
+    }
     /// That it and its nearest ancestors hold.
-    public var slots: [Slot]
+    @inlinable public var slots: [Slot] {
+        _read { yield _fields.slots }
+        _modify { _own(); yield &_fields.slots }
+    }
 
     public init(run: LogIndex = 0, initiatedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution? = nil, slots: [Slot] = []) {
-        self.run = run
-        self.initiatedEventID = initiatedEventID
-        self.execution = execution
-        self.root = root
-        self.slots = slots
+        _fields = Fields(run: run, initiatedEventID: initiatedEventID, execution: execution, root: root, slots: slots)
     }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(run: _fields.run, initiatedEventID: _fields.initiatedEventID, execution: _fields.execution, root: _fields.root, slots: _fields.slots) }
 }
 
 extension ParentExecution: ProtobufMessage {
@@ -3160,7 +3135,7 @@ extension ParentExecution: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3171,13 +3146,12 @@ extension ParentExecution: ProtobufMessage {
             slots: try FieldReader.list(raw.pointee.n_slots, raw.pointee.slots) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ParentExecution.slots") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.execution = writer.present(self.execution)
-        raw.pointee.root = writer.message(self.root)
-        raw.pointee.n_slots = self.slots.count
-        raw.pointee.slots = writer.list(self.slots) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.slots.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.root { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        do { let mark = writer.count; self.execution.write(to: &writer); writer.header(3, since: mark) }
+        if self.initiatedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -3210,7 +3184,7 @@ extension PendingChild: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3221,12 +3195,12 @@ extension PendingChild: ProtobufMessage {
             parentClosePolicy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_close_policy.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.execution = writer.present(self.execution)
-        raw.pointee.workflow_type = writer.text(self.workflowType)
-        raw.pointee.parent_close_policy = .init(rawValue: .init(truncatingIfNeeded: self.parentClosePolicy.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.parentClosePolicy.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.parentClosePolicy.rawValue)) }
+        if !self.workflowType.isEmpty { writer.text(4, self.workflowType) }
+        do { let mark = writer.count; self.execution.write(to: &writer); writer.header(3, since: mark) }
+        if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.initiatedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
     }
 }
 
@@ -3268,7 +3242,7 @@ extension OutgoingMessage: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3278,11 +3252,22 @@ extension OutgoingMessage: ProtobufMessage {
             function: try FieldReader.message(raw.pointee.function))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        self.content?.store(in: raw, writer)
-        raw.pointee.function = writer.message(self.function)
+    public func write(to writer: inout FieldWriter) {
+        switch self.content {
+        case .completion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(80, since: mark) }
+        default: break
+        }
+        if let value = self.function { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        switch self.content {
+        case .parentClosed(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
+        case .childEnd(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
+        case .cancel(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .signal(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .startChild(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
+        default: break
+        }
+        if !self.userMetadata.isEmpty { writer.bytes(3, self.userMetadata) }
+        if self.initiatedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
     }
 }
 
@@ -3296,29 +3281,6 @@ extension OutgoingMessage.Content {
         case 8: .parentClosed(try FieldReader.present(raw.pointee.parent_closed, "raftoral.engine.OutgoingMessage.parent_closed"))
         case 80: .completion(try FieldReader.present(raw.pointee.completion, "raftoral.engine.OutgoingMessage.completion"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<OutgoingMessage.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .startChild(let value):
-            raw.pointee.content_case.rawValue = 4
-            raw.pointee.start_child = writer.present(value)
-        case .signal(let value):
-            raw.pointee.content_case.rawValue = 5
-            raw.pointee.signal = writer.present(value)
-        case .cancel(let value):
-            raw.pointee.content_case.rawValue = 6
-            raw.pointee.cancel = writer.present(value)
-        case .childEnd(let value):
-            raw.pointee.content_case.rawValue = 7
-            raw.pointee.child_end = writer.present(value)
-        case .parentClosed(let value):
-            raw.pointee.content_case.rawValue = 8
-            raw.pointee.parent_closed = writer.present(value)
-        case .completion(let value):
-            raw.pointee.content_case.rawValue = 80
-            raw.pointee.completion = writer.present(value)
         }
     }
 }
@@ -3346,7 +3308,7 @@ extension ChildEnd: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3354,9 +3316,9 @@ extension ChildEnd: ProtobufMessage {
             event: try FieldReader.messageOrBlank(raw.pointee.event))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.event = writer.present(self.event)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.event.write(to: &writer); writer.header(2, since: mark) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -3382,7 +3344,7 @@ extension ParentClosed: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3390,9 +3352,9 @@ extension ParentClosed: ProtobufMessage {
             policy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.policy.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.child = writer.present(self.child)
-        raw.pointee.policy = .init(rawValue: .init(truncatingIfNeeded: self.policy.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.policy.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.policy.rawValue)) }
+        do { let mark = writer.count; self.child.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -3439,7 +3401,7 @@ extension WorkflowUpdate: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3455,57 +3417,122 @@ extension WorkflowUpdate: ProtobufMessage {
             nexusContext: FieldReader.bytes(raw.pointee.nexus_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.update_id = writer.text(self.updateID)
-        raw.pointee.admitted_index = self.admittedIndex.rawValue
-        raw.pointee.request = writer.message(self.request)
-        raw.pointee.accepted_event_id = self.acceptedEventID
-        raw.pointee.completed_event_id = self.completedEventID
-        raw.pointee.admitted_event_id = self.admittedEventID
-        raw.pointee.suspect = self.isSuspect ? 1 : 0
-        raw.pointee.failed_task_count = self.failedTaskCount
-        raw.pointee.n_attached_requests = self.attachedRequests.count
-        raw.pointee.attached_requests = writer.list(self.attachedRequests) { element in writer.present(element) }
-        raw.pointee.nexus_context = writer.bytes(self.nexusContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nexusContext.isEmpty { writer.bytes(96, self.nexusContext) }
+        for element in self.attachedRequests.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(95, since: mark) } }
+        if self.failedTaskCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.failedTaskCount)) }
+        if self.isSuspect { writer.varint(7, self.isSuspect ? 1 : 0) }
+        if self.admittedEventID != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.admittedEventID)) }
+        if self.completedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.completedEventID)) }
+        if self.acceptedEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.acceptedEventID)) }
+        if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.admittedIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.admittedIndex.rawValue)) }
+        if !self.updateID.isEmpty { writer.text(1, self.updateID) }
     }
 }
 
 public struct PendingWorkflowTask: ComparedByEncoding {
-    public var scheduledEventID: Int64
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var scheduledEventID: Int64
+        @usableFromInline var isTransient: Bool
+        @usableFromInline var attempt: Int32
+        @usableFromInline var scheduledMilliseconds: Int64
+        @usableFromInline var originalScheduledMilliseconds: Int64
+        @usableFromInline var taskQueue: Temporal.TaskQueue?
+        @usableFromInline var startedIndex: LogIndex
+        @usableFromInline var startedMilliseconds: Int64
+        @usableFromInline var identity: String
+        @usableFromInline var requestID: String
+        @usableFromInline var historyByteCount: Int64
+        @usableFromInline var suggestsContinueAsNew: Bool
+        @usableFromInline var isSpeculative: Bool
+        @usableFromInline var tokenCheck: UInt64
+        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64) {
+            self.scheduledEventID = scheduledEventID
+            self.isTransient = isTransient
+            self.attempt = attempt
+            self.scheduledMilliseconds = scheduledMilliseconds
+            self.originalScheduledMilliseconds = originalScheduledMilliseconds
+            self.taskQueue = taskQueue
+            self.startedIndex = startedIndex
+            self.startedMilliseconds = startedMilliseconds
+            self.identity = identity
+            self.requestID = requestID
+            self.historyByteCount = historyByteCount
+            self.suggestsContinueAsNew = suggestsContinueAsNew
+            self.isSpeculative = isSpeculative
+            self.tokenCheck = tokenCheck
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    @inlinable public var scheduledEventID: Int64 {
+        _read { yield _fields.scheduledEventID }
+        _modify { _own(); yield &_fields.scheduledEventID }
+    }
     /// A further attempt: its events have ids, and are not stored before it is completed.
-    public var isTransient: Bool
-    public var attempt: Int32
-    public var scheduledMilliseconds: Int64
-    public var originalScheduledMilliseconds: Int64
-    public var taskQueue: Temporal.TaskQueue?
+    @inlinable public var isTransient: Bool {
+        _read { yield _fields.isTransient }
+        _modify { _own(); yield &_fields.isTransient }
+    }
+    @inlinable public var attempt: Int32 {
+        _read { yield _fields.attempt }
+        _modify { _own(); yield &_fields.attempt }
+    }
+    @inlinable public var scheduledMilliseconds: Int64 {
+        _read { yield _fields.scheduledMilliseconds }
+        _modify { _own(); yield &_fields.scheduledMilliseconds }
+    }
+    @inlinable public var originalScheduledMilliseconds: Int64 {
+        _read { yield _fields.originalScheduledMilliseconds }
+        _modify { _own(); yield &_fields.originalScheduledMilliseconds }
+    }
+    @inlinable public var taskQueue: Temporal.TaskQueue? {
+        _read { yield _fields.taskQueue }
+        _modify { _own(); yield &_fields.taskQueue }
+    }
     /// The log entry that handed it out; 0: nobody has it.
-    public var startedIndex: LogIndex
-    public var startedMilliseconds: Int64
-    public var identity: String
-    public var requestID: String
-    public var historyByteCount: Int64
-    public var suggestsContinueAsNew: Bool
+    @inlinable public var startedIndex: LogIndex {
+        _read { yield _fields.startedIndex }
+        _modify { _own(); yield &_fields.startedIndex }
+    }
+    @inlinable public var startedMilliseconds: Int64 {
+        _read { yield _fields.startedMilliseconds }
+        _modify { _own(); yield &_fields.startedMilliseconds }
+    }
+    @inlinable public var identity: String {
+        _read { yield _fields.identity }
+        _modify { _own(); yield &_fields.identity }
+    }
+    @inlinable public var requestID: String {
+        _read { yield _fields.requestID }
+        _modify { _own(); yield &_fields.requestID }
+    }
+    @inlinable public var historyByteCount: Int64 {
+        _read { yield _fields.historyByteCount }
+        _modify { _own(); yield &_fields.historyByteCount }
+    }
+    @inlinable public var suggestsContinueAsNew: Bool {
+        _read { yield _fields.suggestsContinueAsNew }
+        _modify { _own(); yield &_fields.suggestsContinueAsNew }
+    }
     /// Made for updates only: it leaves nothing when the worker rejects them all.
-    public var isSpeculative: Bool
+    @inlinable public var isSpeculative: Bool {
+        _read { yield _fields.isSpeculative }
+        _modify { _own(); yield &_fields.isSpeculative }
+    }
     /// 0: it was handed out below protocol level 7.
-    public var tokenCheck: UInt64
+    @inlinable public var tokenCheck: UInt64 {
+        _read { yield _fields.tokenCheck }
+        _modify { _own(); yield &_fields.tokenCheck }
+    }
 
     public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0) {
-        self.scheduledEventID = scheduledEventID
-        self.isTransient = isTransient
-        self.attempt = attempt
-        self.scheduledMilliseconds = scheduledMilliseconds
-        self.originalScheduledMilliseconds = originalScheduledMilliseconds
-        self.taskQueue = taskQueue
-        self.startedIndex = startedIndex
-        self.startedMilliseconds = startedMilliseconds
-        self.identity = identity
-        self.requestID = requestID
-        self.historyByteCount = historyByteCount
-        self.suggestsContinueAsNew = suggestsContinueAsNew
-        self.isSpeculative = isSpeculative
-        self.tokenCheck = tokenCheck
+        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck)
     }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck) }
 }
 
 extension PendingWorkflowTask: ProtobufMessage {
@@ -3519,7 +3546,7 @@ extension PendingWorkflowTask: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3539,85 +3566,183 @@ extension PendingWorkflowTask: ProtobufMessage {
             tokenCheck: raw.pointee.token_check)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.transient = self.isTransient ? 1 : 0
-        raw.pointee.attempt = self.attempt
-        raw.pointee.scheduled_milliseconds = self.scheduledMilliseconds
-        raw.pointee.original_scheduled_milliseconds = self.originalScheduledMilliseconds
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.started_index = self.startedIndex.rawValue
-        raw.pointee.started_milliseconds = self.startedMilliseconds
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.history_byte_count = self.historyByteCount
-        raw.pointee.suggests_continue_as_new = self.suggestsContinueAsNew ? 1 : 0
-        raw.pointee.speculative = self.isSpeculative ? 1 : 0
-        raw.pointee.token_check = self.tokenCheck
+    public func write(to writer: inout FieldWriter) {
+        if self.tokenCheck != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.tokenCheck)) }
+        if self.isSpeculative { writer.varint(13, self.isSpeculative ? 1 : 0) }
+        if self.suggestsContinueAsNew { writer.varint(12, self.suggestsContinueAsNew ? 1 : 0) }
+        if self.historyByteCount != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.historyByteCount)) }
+        if !self.requestID.isEmpty { writer.text(10, self.requestID) }
+        if !self.identity.isEmpty { writer.text(9, self.identity) }
+        if self.startedMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        if self.startedIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if self.originalScheduledMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.originalScheduledMilliseconds)) }
+        if self.scheduledMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.scheduledMilliseconds)) }
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.isTransient { writer.varint(2, self.isTransient ? 1 : 0) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
 public struct PendingActivity: ComparedByEncoding {
-    public var scheduledEventID: Int64
+    @usableFromInline final class Fields: @unchecked Sendable {
+        @usableFromInline var scheduledEventID: Int64
+        @usableFromInline var attributes: Temporal.ScheduleActivityTaskCommandAttributes
+        @usableFromInline var attempt: Int32
+        @usableFromInline var scheduledMilliseconds: Int64
+        @usableFromInline var attemptMilliseconds: Int64
+        @usableFromInline var isQueued: Bool
+        @usableFromInline var startedIndex: LogIndex
+        @usableFromInline var startedMilliseconds: Int64
+        @usableFromInline var identity: String
+        @usableFromInline var requestID: String
+        @usableFromInline var heartbeatDetails: [UInt8]
+        @usableFromInline var heartbeatMilliseconds: Int64
+        @usableFromInline var lastFailure: [UInt8]
+        @usableFromInline var cancelRequestedEventID: Int64
+        @usableFromInline var endedMilliseconds: Int64
+        @usableFromInline var pause: ActivityPause?
+        @usableFromInline var isReset: Bool
+        @usableFromInline var clearsHeartbeat: Bool
+        @usableFromInline var tokenCheck: UInt64
+        @usableFromInline var optionByteCount: Int64
+        @usableFromInline var slot: Slot?
+        @usableFromInline var isHeld: Bool
+        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool) {
+            self.scheduledEventID = scheduledEventID
+            self.attributes = attributes
+            self.attempt = attempt
+            self.scheduledMilliseconds = scheduledMilliseconds
+            self.attemptMilliseconds = attemptMilliseconds
+            self.isQueued = isQueued
+            self.startedIndex = startedIndex
+            self.startedMilliseconds = startedMilliseconds
+            self.identity = identity
+            self.requestID = requestID
+            self.heartbeatDetails = heartbeatDetails
+            self.heartbeatMilliseconds = heartbeatMilliseconds
+            self.lastFailure = lastFailure
+            self.cancelRequestedEventID = cancelRequestedEventID
+            self.endedMilliseconds = endedMilliseconds
+            self.pause = pause
+            self.isReset = isReset
+            self.clearsHeartbeat = clearsHeartbeat
+            self.tokenCheck = tokenCheck
+            self.optionByteCount = optionByteCount
+            self.slot = slot
+            self.isHeld = isHeld
+        }
+    }
+
+    @usableFromInline var _fields: Fields
+    @inlinable public var scheduledEventID: Int64 {
+        _read { yield _fields.scheduledEventID }
+        _modify { _own(); yield &_fields.scheduledEventID }
+    }
     /// With all timeouts filled in, without input and header.
-    public var attributes: Temporal.ScheduleActivityTaskCommandAttributes
-    public var attempt: Int32
-    public var scheduledMilliseconds: Int64
+    @inlinable public var attributes: Temporal.ScheduleActivityTaskCommandAttributes {
+        _read { yield _fields.attributes }
+        _modify { _own(); yield &_fields.attributes }
+    }
+    @inlinable public var attempt: Int32 {
+        _read { yield _fields.attempt }
+        _modify { _own(); yield &_fields.attempt }
+    }
+    @inlinable public var scheduledMilliseconds: Int64 {
+        _read { yield _fields.scheduledMilliseconds }
+        _modify { _own(); yield &_fields.scheduledMilliseconds }
+    }
     /// When the attempt may begin.
-    public var attemptMilliseconds: Int64
+    @inlinable public var attemptMilliseconds: Int64 {
+        _read { yield _fields.attemptMilliseconds }
+        _modify { _own(); yield &_fields.attemptMilliseconds }
+    }
     /// That time has come.
-    public var isQueued: Bool
+    @inlinable public var isQueued: Bool {
+        _read { yield _fields.isQueued }
+        _modify { _own(); yield &_fields.isQueued }
+    }
     /// The log entry that handed it out; 0: nobody has it.
-    public var startedIndex: LogIndex
-    public var startedMilliseconds: Int64
+    @inlinable public var startedIndex: LogIndex {
+        _read { yield _fields.startedIndex }
+        _modify { _own(); yield &_fields.startedIndex }
+    }
+    @inlinable public var startedMilliseconds: Int64 {
+        _read { yield _fields.startedMilliseconds }
+        _modify { _own(); yield &_fields.startedMilliseconds }
+    }
     /// Of the worker that has it, or had it last.
-    public var identity: String
-    public var requestID: String
-    public var heartbeatDetails: [UInt8]
-    public var heartbeatMilliseconds: Int64
-    public var lastFailure: [UInt8]
-    public var cancelRequestedEventID: Int64
+    @inlinable public var identity: String {
+        _read { yield _fields.identity }
+        _modify { _own(); yield &_fields.identity }
+    }
+    @inlinable public var requestID: String {
+        _read { yield _fields.requestID }
+        _modify { _own(); yield &_fields.requestID }
+    }
+    @inlinable public var heartbeatDetails: [UInt8] {
+        _read { yield _fields.heartbeatDetails }
+        _modify { _own(); yield &_fields.heartbeatDetails }
+    }
+    @inlinable public var heartbeatMilliseconds: Int64 {
+        _read { yield _fields.heartbeatMilliseconds }
+        _modify { _own(); yield &_fields.heartbeatMilliseconds }
+    }
+    @inlinable public var lastFailure: [UInt8] {
+        _read { yield _fields.lastFailure }
+        _modify { _own(); yield &_fields.lastFailure }
+    }
+    @inlinable public var cancelRequestedEventID: Int64 {
+        _read { yield _fields.cancelRequestedEventID }
+        _modify { _own(); yield &_fields.cancelRequestedEventID }
+    }
     /// Of the last attempt.
-    public var endedMilliseconds: Int64
+    @inlinable public var endedMilliseconds: Int64 {
+        _read { yield _fields.endedMilliseconds }
+        _modify { _own(); yield &_fields.endedMilliseconds }
+    }
     /// No attempt begins.
-    public var pause: ActivityPause?
+    @inlinable public var pause: ActivityPause? {
+        _read { yield _fields.pause }
+        _modify { _own(); yield &_fields.pause }
+    }
     /// The attempt that is under way counts as the first one.
-    public var isReset: Bool
+    @inlinable public var isReset: Bool {
+        _read { yield _fields.isReset }
+        _modify { _own(); yield &_fields.isReset }
+    }
     /// The next attempt begins without heartbeat details.
-    public var clearsHeartbeat: Bool
+    @inlinable public var clearsHeartbeat: Bool {
+        _read { yield _fields.clearsHeartbeat }
+        _modify { _own(); yield &_fields.clearsHeartbeat }
+    }
     /// 0: it was handed out below protocol level 7.
-    public var tokenCheck: UInt64
+    @inlinable public var tokenCheck: UInt64 {
+        _read { yield _fields.tokenCheck }
+        _modify { _own(); yield &_fields.tokenCheck }
+    }
     /// Of the names and lists in `attributes`; 0 below protocol level 7.
-    public var optionByteCount: Int64
+    @inlinable public var optionByteCount: Int64 {
+        _read { yield _fields.optionByteCount }
+        _modify { _own(); yield &_fields.optionByteCount }
+    }
     /// Of the attempt that is under way.
-    public var slot: Slot?
+    @inlinable public var slot: Slot? {
+        _read { yield _fields.slot }
+        _modify { _own(); yield &_fields.slot }
+    }
     /// Its run is paused.
-    public var isHeld: Bool
+    @inlinable public var isHeld: Bool {
+        _read { yield _fields.isHeld }
+        _modify { _own(); yield &_fields.isHeld }
+    }
 
     public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false) {
-        self.scheduledEventID = scheduledEventID
-        self.attributes = attributes
-        self.attempt = attempt
-        self.scheduledMilliseconds = scheduledMilliseconds
-        self.attemptMilliseconds = attemptMilliseconds
-        self.isQueued = isQueued
-        self.startedIndex = startedIndex
-        self.startedMilliseconds = startedMilliseconds
-        self.identity = identity
-        self.requestID = requestID
-        self.heartbeatDetails = heartbeatDetails
-        self.heartbeatMilliseconds = heartbeatMilliseconds
-        self.lastFailure = lastFailure
-        self.cancelRequestedEventID = cancelRequestedEventID
-        self.endedMilliseconds = endedMilliseconds
-        self.pause = pause
-        self.isReset = isReset
-        self.clearsHeartbeat = clearsHeartbeat
-        self.tokenCheck = tokenCheck
-        self.optionByteCount = optionByteCount
-        self.slot = slot
-        self.isHeld = isHeld
+        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld)
     }
+
+    @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld) }
 }
 
 extension PendingActivity: ProtobufMessage {
@@ -3631,7 +3756,7 @@ extension PendingActivity: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3659,29 +3784,29 @@ extension PendingActivity: ProtobufMessage {
             isHeld: raw.pointee.is_held != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.attributes = writer.present(self.attributes)
-        raw.pointee.attempt = self.attempt
-        raw.pointee.scheduled_milliseconds = self.scheduledMilliseconds
-        raw.pointee.attempt_milliseconds = self.attemptMilliseconds
-        raw.pointee.queued = self.isQueued ? 1 : 0
-        raw.pointee.started_index = self.startedIndex.rawValue
-        raw.pointee.started_milliseconds = self.startedMilliseconds
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.heartbeat_details = writer.bytes(self.heartbeatDetails)
-        raw.pointee.heartbeat_milliseconds = self.heartbeatMilliseconds
-        raw.pointee.last_failure = writer.bytes(self.lastFailure)
-        raw.pointee.cancel_requested_event_id = self.cancelRequestedEventID
-        raw.pointee.ended_milliseconds = self.endedMilliseconds
-        raw.pointee.pause = writer.message(self.pause)
-        raw.pointee.reset = self.isReset ? 1 : 0
-        raw.pointee.clears_heartbeat = self.clearsHeartbeat ? 1 : 0
-        raw.pointee.token_check = self.tokenCheck
-        raw.pointee.option_byte_count = self.optionByteCount
-        raw.pointee.slot = writer.message(self.slot)
-        raw.pointee.is_held = self.isHeld ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isHeld { writer.varint(95, self.isHeld ? 1 : 0) }
+        if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(21, since: mark) } }
+        if self.optionByteCount != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.optionByteCount)) }
+        if self.tokenCheck != 0 { writer.varint(19, UInt64(truncatingIfNeeded: self.tokenCheck)) }
+        if self.clearsHeartbeat { writer.varint(18, self.clearsHeartbeat ? 1 : 0) }
+        if self.isReset { writer.varint(17, self.isReset ? 1 : 0) }
+        if let value = self.pause { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
+        if self.endedMilliseconds != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.endedMilliseconds)) }
+        if self.cancelRequestedEventID != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.cancelRequestedEventID)) }
+        if !self.lastFailure.isEmpty { writer.bytes(13, self.lastFailure) }
+        if self.heartbeatMilliseconds != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.heartbeatMilliseconds)) }
+        if !self.heartbeatDetails.isEmpty { writer.bytes(11, self.heartbeatDetails) }
+        if !self.requestID.isEmpty { writer.text(10, self.requestID) }
+        if !self.identity.isEmpty { writer.text(9, self.identity) }
+        if self.startedMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        if self.startedIndex.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.startedIndex.rawValue)) }
+        if self.isQueued { writer.varint(6, self.isQueued ? 1 : 0) }
+        if self.attemptMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.attemptMilliseconds)) }
+        if self.scheduledMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.scheduledMilliseconds)) }
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        do { let mark = writer.count; self.attributes.write(to: &writer); writer.header(2, since: mark) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -3711,7 +3836,7 @@ extension ActivityPause: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3721,11 +3846,11 @@ extension ActivityPause: ProtobufMessage {
             keepsDeadline: raw.pointee.keeps_deadline != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.milliseconds = self.milliseconds
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.keeps_deadline = self.keepsDeadline ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.keepsDeadline { writer.varint(70, self.keepsDeadline ? 1 : 0) }
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if self.milliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.milliseconds)) }
     }
 }
 
@@ -3752,7 +3877,7 @@ extension PendingTimer: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3761,9 +3886,9 @@ extension PendingTimer: ProtobufMessage {
             fireMilliseconds: raw.pointee.fire_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.timer_id = writer.text(self.timerID)
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.fire_milliseconds = self.fireMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.fireMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.fireMilliseconds)) }
+        if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if !self.timerID.isEmpty { writer.text(1, self.timerID) }
     }
 }

@@ -31,7 +31,7 @@ extension Temporal.WorkflowExecutionAlreadyStartedFailure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -40,10 +40,10 @@ extension Temporal.WorkflowExecutionAlreadyStartedFailure: ProtobufMessage {
             firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.errordetails.v1.WorkflowExecutionAlreadyStartedFailure.first_execution_run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.start_request_id = writer.text(self.startRequestID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.firstExecutionRunID.isEmpty { writer.text(3, self.firstExecutionRunID) }
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.startRequestID.isEmpty { writer.text(1, self.startRequestID) }
     }
 }
 
@@ -70,7 +70,7 @@ extension Temporal.ActivityExecutionAlreadyStartedFailure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -78,9 +78,9 @@ extension Temporal.ActivityExecutionAlreadyStartedFailure: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.errordetails.v1.ActivityExecutionAlreadyStartedFailure.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.start_request_id = writer.text(self.startRequestID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.startRequestID.isEmpty { writer.text(1, self.startRequestID) }
     }
 }
 
@@ -105,15 +105,15 @@ extension Temporal.QueryFailedFailure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(1, self.failure) }
     }
 }
 
@@ -138,15 +138,15 @@ extension Temporal.NamespaceNotFoundFailure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.errordetails.v1.NamespaceNotFoundFailure.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -173,7 +173,7 @@ extension Temporal.NamespaceInvalidStateFailure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -181,9 +181,9 @@ extension Temporal.NamespaceInvalidStateFailure: ProtobufMessage {
             state: Temporal.NamespaceState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -208,16 +208,15 @@ extension Temporal.MultiOperationExecutionFailure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             statuses: try FieldReader.list(raw.pointee.n_statuses, raw.pointee.statuses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.errordetails.v1.MultiOperationExecutionFailure.statuses") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_statuses = self.statuses.count
-        raw.pointee.statuses = writer.list(self.statuses) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.statuses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -246,11 +245,10 @@ extension Temporal.MultiOperationExecutionFailure.OperationStatus: ProtobufMappe
             details: try FieldReader.list(raw.pointee.n_details, raw.pointee.details) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.errordetails.v1.MultiOperationExecutionFailure.OperationStatus.details") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.code = self.code
-        raw.pointee.message = writer.text(self.message)
-        raw.pointee.n_details = self.details.count
-        raw.pointee.details = writer.list(self.details) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.details.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.message.isEmpty { writer.text(2, self.message) }
+        if self.code != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.code)) }
     }
 }
 
@@ -277,7 +275,7 @@ extension Temporal.ResourceExhaustedFailure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -285,8 +283,8 @@ extension Temporal.ResourceExhaustedFailure: ProtobufMessage {
             scope: Temporal.ResourceExhaustedScope(rawValue: Int32(truncatingIfNeeded: raw.pointee.scope.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
-        raw.pointee.scope = .init(rawValue: .init(truncatingIfNeeded: self.scope.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.scope.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scope.rawValue)) }
+        if self.cause.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.cause.rawValue)) }
     }
 }

@@ -51,7 +51,7 @@ extension Temporal.Failure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -63,13 +63,23 @@ extension Temporal.Failure: ProtobufMessage {
             failureInfo: try FailureInfo.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.message = writer.text(self.message)
-        raw.pointee.source = writer.text(self.source)
-        raw.pointee.stack_trace = writer.text(self.stackTrace)
-        raw.pointee.cause = writer.bytes(self.cause)
-        raw.pointee.encoded_attributes = writer.bytes(self.encodedAttributes)
-        self.failureInfo?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        if !self.encodedAttributes.isEmpty { writer.bytes(20, self.encodedAttributes) }
+        switch self.failureInfo {
+        case .nexusHandlerFailureInfo(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
+        case .nexusOperationExecutionFailureInfo(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) }
+        case .resetWorkflowFailureInfo(let value)?: writer.bytes(10, value)
+        case .serverFailureInfo(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
+        case .terminatedFailureInfo(let value)?: writer.bytes(8, value)
+        case .canceledFailureInfo(let value)?: writer.bytes(7, value)
+        case .timeoutFailureInfo(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .applicationFailureInfo(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        default: break
+        }
+        if !self.cause.isEmpty { writer.bytes(4, self.cause) }
+        if !self.stackTrace.isEmpty { writer.text(3, self.stackTrace) }
+        if !self.source.isEmpty { writer.text(2, self.source) }
+        if !self.message.isEmpty { writer.text(1, self.message) }
     }
 }
 
@@ -85,35 +95,6 @@ extension Temporal.Failure.FailureInfo {
         case 13: .nexusOperationExecutionFailureInfo(try FieldReader.present(raw.pointee.nexus_operation_execution_failure_info, "temporal.api.failure.v1.Failure.nexus_operation_execution_failure_info"))
         case 14: .nexusHandlerFailureInfo(try FieldReader.present(raw.pointee.nexus_handler_failure_info, "temporal.api.failure.v1.Failure.nexus_handler_failure_info"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.Failure.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .applicationFailureInfo(let value):
-            raw.pointee.failure_info_case.rawValue = 5
-            raw.pointee.application_failure_info = writer.present(value)
-        case .timeoutFailureInfo(let value):
-            raw.pointee.failure_info_case.rawValue = 6
-            raw.pointee.timeout_failure_info = writer.present(value)
-        case .canceledFailureInfo(let value):
-            raw.pointee.failure_info_case.rawValue = 7
-            raw.pointee.canceled_failure_info = writer.bytes(value)
-        case .terminatedFailureInfo(let value):
-            raw.pointee.failure_info_case.rawValue = 8
-            raw.pointee.terminated_failure_info = writer.bytes(value)
-        case .serverFailureInfo(let value):
-            raw.pointee.failure_info_case.rawValue = 9
-            raw.pointee.server_failure_info = writer.present(value)
-        case .resetWorkflowFailureInfo(let value):
-            raw.pointee.failure_info_case.rawValue = 10
-            raw.pointee.reset_workflow_failure_info = writer.bytes(value)
-        case .nexusOperationExecutionFailureInfo(let value):
-            raw.pointee.failure_info_case.rawValue = 13
-            raw.pointee.nexus_operation_execution_failure_info = writer.present(value)
-        case .nexusHandlerFailureInfo(let value):
-            raw.pointee.failure_info_case.rawValue = 14
-            raw.pointee.nexus_handler_failure_info = writer.present(value)
         }
     }
 }
@@ -148,7 +129,7 @@ extension Temporal.ApplicationFailureInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -159,12 +140,12 @@ extension Temporal.ApplicationFailureInfo: ProtobufMessage {
             category: raw.pointee.category)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.type = writer.text(self.type)
-        raw.pointee.non_retryable = self.nonRetryable ? 1 : 0
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.next_retry_delay = writer.message(self.nextRetryDelay)
-        raw.pointee.category = self.category
+    public func write(to writer: inout FieldWriter) {
+        if self.category != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.category)) }
+        if let value = self.nextRetryDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.details.isEmpty { writer.bytes(3, self.details) }
+        if self.nonRetryable { writer.varint(2, self.nonRetryable ? 1 : 0) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
     }
 }
 
@@ -191,7 +172,7 @@ extension Temporal.TimeoutFailureInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -199,9 +180,9 @@ extension Temporal.TimeoutFailureInfo: ProtobufMessage {
             lastHeartbeatDetails: FieldReader.bytes(raw.pointee.last_heartbeat_details))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.timeout_type = .init(rawValue: .init(truncatingIfNeeded: self.timeoutType.rawValue))
-        raw.pointee.last_heartbeat_details = writer.bytes(self.lastHeartbeatDetails)
+    public func write(to writer: inout FieldWriter) {
+        if !self.lastHeartbeatDetails.isEmpty { writer.bytes(2, self.lastHeartbeatDetails) }
+        if self.timeoutType.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.timeoutType.rawValue)) }
     }
 }
 
@@ -226,15 +207,15 @@ extension Temporal.ServerFailureInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             nonRetryable: raw.pointee.non_retryable != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.non_retryable = self.nonRetryable ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.nonRetryable { writer.varint(1, self.nonRetryable ? 1 : 0) }
     }
 }
 
@@ -269,7 +250,7 @@ extension Temporal.NexusOperationFailureInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -281,13 +262,13 @@ extension Temporal.NexusOperationFailureInfo: ProtobufMessage {
             operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.failure.v1.NexusOperationFailureInfo.operation_token"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.operation_token = writer.text(self.operationToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.operationToken.isEmpty { writer.text(6, self.operationToken) }
+        if !self.operationID.isEmpty { writer.text(5, self.operationID) }
+        if !self.operation.isEmpty { writer.text(4, self.operation) }
+        if !self.service.isEmpty { writer.text(3, self.service) }
+        if !self.endpoint.isEmpty { writer.text(2, self.endpoint) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -314,7 +295,7 @@ extension Temporal.NexusHandlerFailureInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -322,8 +303,8 @@ extension Temporal.NexusHandlerFailureInfo: ProtobufMessage {
             retryBehavior: Temporal.NexusHandlerErrorRetryBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_behavior.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.type = writer.text(self.type)
-        raw.pointee.retry_behavior = .init(rawValue: .init(truncatingIfNeeded: self.retryBehavior.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.retryBehavior.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.retryBehavior.rawValue)) }
+        if !self.type.isEmpty { writer.text(1, self.type) }
     }
 }

@@ -29,7 +29,7 @@ extension Temporal.WorkflowExecutionFilter: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -37,9 +37,9 @@ extension Temporal.WorkflowExecutionFilter: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.filter.v1.WorkflowExecutionFilter.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -64,15 +64,15 @@ extension Temporal.WorkflowTypeFilter: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             name: try FieldReader.text(raw.pointee.name, "temporal.api.filter.v1.WorkflowTypeFilter.name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
+    public func write(to writer: inout FieldWriter) {
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -100,7 +100,7 @@ extension Temporal.StartTimeFilter: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -108,9 +108,9 @@ extension Temporal.StartTimeFilter: ProtobufMessage {
             latestTime: try FieldReader.message(raw.pointee.latest_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.earliest_time = writer.message(self.earliestTime)
-        raw.pointee.latest_time = writer.message(self.latestTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.latestTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.earliestTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -135,14 +135,14 @@ extension Temporal.StatusFilter: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.status.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.status.rawValue)) }
     }
 }

@@ -102,7 +102,7 @@ extension Temporal.HistoryEvent: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -116,16 +116,73 @@ extension Temporal.HistoryEvent: ProtobufMessage {
             attributes: try Attributes.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.event_id = self.eventID
-        raw.pointee.event_time = writer.message(self.eventTime)
-        raw.pointee.event_type = .init(rawValue: .init(truncatingIfNeeded: self.eventType.rawValue))
-        raw.pointee.task_id = self.taskID
-        raw.pointee.worker_may_ignore = self.workerMayIgnore ? 1 : 0
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        self.attributes?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { writer.bytes(302, element) }
+        if !self.userMetadata.isEmpty { writer.bytes(301, self.userMetadata) }
+        if self.workerMayIgnore { writer.varint(300, self.workerMayIgnore ? 1 : 0) }
+        switch self.attributes {
+        case .workflowExecutionUnpausedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(64, since: mark) }
+        case .workflowExecutionPausedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(63, since: mark) }
+        case .nexusOperationCancelRequestFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(62, since: mark) }
+        case .nexusOperationCancelRequestCompletedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(61, since: mark) }
+        case .workflowExecutionOptionsUpdatedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(60, since: mark) }
+        case .nexusOperationCancelRequestedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(59, since: mark) }
+        case .nexusOperationTimedOutEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(58, since: mark) }
+        case .nexusOperationCanceledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(57, since: mark) }
+        case .nexusOperationFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(56, since: mark) }
+        case .nexusOperationCompletedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(55, since: mark) }
+        case .nexusOperationStartedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(54, since: mark) }
+        case .nexusOperationScheduledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(53, since: mark) }
+        case .workflowExecutionUpdateAdmittedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(52, since: mark) }
+        case .workflowPropertiesModifiedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(51, since: mark) }
+        case .workflowExecutionUpdateCompletedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(48, since: mark) }
+        case .workflowExecutionUpdateAcceptedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(46, since: mark) }
+        case .upsertWorkflowSearchAttributesEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(45, since: mark) }
+        case .externalWorkflowExecutionSignaledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(44, since: mark) }
+        case .signalExternalWorkflowExecutionFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(43, since: mark) }
+        case .signalExternalWorkflowExecutionInitiatedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(42, since: mark) }
+        case .childWorkflowExecutionTerminatedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(41, since: mark) }
+        case .childWorkflowExecutionTimedOutEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(40, since: mark) }
+        case .childWorkflowExecutionCanceledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(39, since: mark) }
+        case .childWorkflowExecutionFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(38, since: mark) }
+        case .childWorkflowExecutionCompletedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(37, since: mark) }
+        case .childWorkflowExecutionStartedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(36, since: mark) }
+        case .startChildWorkflowExecutionFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(35, since: mark) }
+        case .startChildWorkflowExecutionInitiatedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(34, since: mark) }
+        case .workflowExecutionContinuedAsNewEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(33, since: mark) }
+        case .externalWorkflowExecutionCancelRequestedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(32, since: mark) }
+        case .requestCancelExternalWorkflowExecutionFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(31, since: mark) }
+        case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(30, since: mark) }
+        case .workflowExecutionCanceledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(29, since: mark) }
+        case .workflowExecutionCancelRequestedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(28, since: mark) }
+        case .workflowExecutionTerminatedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(27, since: mark) }
+        case .workflowExecutionSignaledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(26, since: mark) }
+        case .markerRecordedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(25, since: mark) }
+        case .timerCanceledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(24, since: mark) }
+        case .activityTaskCanceledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(23, since: mark) }
+        case .activityTaskCancelRequestedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(22, since: mark) }
+        case .timerFiredEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(21, since: mark) }
+        case .timerStartedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(20, since: mark) }
+        case .activityTaskTimedOutEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) }
+        case .activityTaskFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) }
+        case .activityTaskCompletedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) }
+        case .activityTaskStartedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) }
+        case .activityTaskScheduledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) }
+        case .workflowTaskFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
+        case .workflowTaskTimedOutEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) }
+        case .workflowTaskCompletedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) }
+        case .workflowTaskStartedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) }
+        case .workflowTaskScheduledEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
+        case .workflowExecutionTimedOutEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
+        case .workflowExecutionFailedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
+        case .workflowExecutionCompletedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
+        case .workflowExecutionStartedEventAttributes(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        default: break
+        }
+        if self.taskID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.taskID)) }
+        if self.eventType.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.eventType.rawValue)) }
+        if let value = self.eventTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.eventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.eventID)) }
     }
 }
 
@@ -191,254 +248,227 @@ extension Temporal.HistoryEvent.Attributes {
         default: nil
         }
     }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.HistoryEvent.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .workflowExecutionStartedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 6
-            raw.pointee.workflow_execution_started_event_attributes = writer.present(value)
-        case .workflowExecutionCompletedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 7
-            raw.pointee.workflow_execution_completed_event_attributes = writer.present(value)
-        case .workflowExecutionFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 8
-            raw.pointee.workflow_execution_failed_event_attributes = writer.present(value)
-        case .workflowExecutionTimedOutEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 9
-            raw.pointee.workflow_execution_timed_out_event_attributes = writer.present(value)
-        case .workflowTaskScheduledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 10
-            raw.pointee.workflow_task_scheduled_event_attributes = writer.present(value)
-        case .workflowTaskStartedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 11
-            raw.pointee.workflow_task_started_event_attributes = writer.present(value)
-        case .workflowTaskCompletedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 12
-            raw.pointee.workflow_task_completed_event_attributes = writer.present(value)
-        case .workflowTaskTimedOutEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 13
-            raw.pointee.workflow_task_timed_out_event_attributes = writer.present(value)
-        case .workflowTaskFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 14
-            raw.pointee.workflow_task_failed_event_attributes = writer.present(value)
-        case .activityTaskScheduledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 15
-            raw.pointee.activity_task_scheduled_event_attributes = writer.present(value)
-        case .activityTaskStartedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 16
-            raw.pointee.activity_task_started_event_attributes = writer.present(value)
-        case .activityTaskCompletedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 17
-            raw.pointee.activity_task_completed_event_attributes = writer.present(value)
-        case .activityTaskFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 18
-            raw.pointee.activity_task_failed_event_attributes = writer.present(value)
-        case .activityTaskTimedOutEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 19
-            raw.pointee.activity_task_timed_out_event_attributes = writer.present(value)
-        case .timerStartedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 20
-            raw.pointee.timer_started_event_attributes = writer.present(value)
-        case .timerFiredEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 21
-            raw.pointee.timer_fired_event_attributes = writer.present(value)
-        case .activityTaskCancelRequestedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 22
-            raw.pointee.activity_task_cancel_requested_event_attributes = writer.present(value)
-        case .activityTaskCanceledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 23
-            raw.pointee.activity_task_canceled_event_attributes = writer.present(value)
-        case .timerCanceledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 24
-            raw.pointee.timer_canceled_event_attributes = writer.present(value)
-        case .markerRecordedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 25
-            raw.pointee.marker_recorded_event_attributes = writer.present(value)
-        case .workflowExecutionSignaledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 26
-            raw.pointee.workflow_execution_signaled_event_attributes = writer.present(value)
-        case .workflowExecutionTerminatedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 27
-            raw.pointee.workflow_execution_terminated_event_attributes = writer.present(value)
-        case .workflowExecutionCancelRequestedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 28
-            raw.pointee.workflow_execution_cancel_requested_event_attributes = writer.present(value)
-        case .workflowExecutionCanceledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 29
-            raw.pointee.workflow_execution_canceled_event_attributes = writer.present(value)
-        case .upsertWorkflowSearchAttributesEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 45
-            raw.pointee.upsert_workflow_search_attributes_event_attributes = writer.present(value)
-        case .workflowPropertiesModifiedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 51
-            raw.pointee.workflow_properties_modified_event_attributes = writer.present(value)
-        case .workflowExecutionContinuedAsNewEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 33
-            raw.pointee.workflow_execution_continued_as_new_event_attributes = writer.present(value)
-        case .startChildWorkflowExecutionInitiatedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 34
-            raw.pointee.start_child_workflow_execution_initiated_event_attributes = writer.present(value)
-        case .startChildWorkflowExecutionFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 35
-            raw.pointee.start_child_workflow_execution_failed_event_attributes = writer.present(value)
-        case .childWorkflowExecutionStartedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 36
-            raw.pointee.child_workflow_execution_started_event_attributes = writer.present(value)
-        case .childWorkflowExecutionCompletedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 37
-            raw.pointee.child_workflow_execution_completed_event_attributes = writer.present(value)
-        case .childWorkflowExecutionFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 38
-            raw.pointee.child_workflow_execution_failed_event_attributes = writer.present(value)
-        case .childWorkflowExecutionCanceledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 39
-            raw.pointee.child_workflow_execution_canceled_event_attributes = writer.present(value)
-        case .childWorkflowExecutionTimedOutEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 40
-            raw.pointee.child_workflow_execution_timed_out_event_attributes = writer.present(value)
-        case .childWorkflowExecutionTerminatedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 41
-            raw.pointee.child_workflow_execution_terminated_event_attributes = writer.present(value)
-        case .signalExternalWorkflowExecutionInitiatedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 42
-            raw.pointee.signal_external_workflow_execution_initiated_event_attributes = writer.present(value)
-        case .signalExternalWorkflowExecutionFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 43
-            raw.pointee.signal_external_workflow_execution_failed_event_attributes = writer.present(value)
-        case .externalWorkflowExecutionSignaledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 44
-            raw.pointee.external_workflow_execution_signaled_event_attributes = writer.present(value)
-        case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 30
-            raw.pointee.request_cancel_external_workflow_execution_initiated_event_attributes = writer.present(value)
-        case .requestCancelExternalWorkflowExecutionFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 31
-            raw.pointee.request_cancel_external_workflow_execution_failed_event_attributes = writer.present(value)
-        case .externalWorkflowExecutionCancelRequestedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 32
-            raw.pointee.external_workflow_execution_cancel_requested_event_attributes = writer.present(value)
-        case .nexusOperationScheduledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 53
-            raw.pointee.nexus_operation_scheduled_event_attributes = writer.present(value)
-        case .nexusOperationStartedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 54
-            raw.pointee.nexus_operation_started_event_attributes = writer.present(value)
-        case .nexusOperationCompletedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 55
-            raw.pointee.nexus_operation_completed_event_attributes = writer.present(value)
-        case .nexusOperationFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 56
-            raw.pointee.nexus_operation_failed_event_attributes = writer.present(value)
-        case .nexusOperationCanceledEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 57
-            raw.pointee.nexus_operation_canceled_event_attributes = writer.present(value)
-        case .nexusOperationTimedOutEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 58
-            raw.pointee.nexus_operation_timed_out_event_attributes = writer.present(value)
-        case .nexusOperationCancelRequestedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 59
-            raw.pointee.nexus_operation_cancel_requested_event_attributes = writer.present(value)
-        case .nexusOperationCancelRequestCompletedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 61
-            raw.pointee.nexus_operation_cancel_request_completed_event_attributes = writer.present(value)
-        case .nexusOperationCancelRequestFailedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 62
-            raw.pointee.nexus_operation_cancel_request_failed_event_attributes = writer.present(value)
-        case .workflowExecutionUpdateAcceptedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 46
-            raw.pointee.workflow_execution_update_accepted_event_attributes = writer.present(value)
-        case .workflowExecutionUpdateCompletedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 48
-            raw.pointee.workflow_execution_update_completed_event_attributes = writer.present(value)
-        case .workflowExecutionUpdateAdmittedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 52
-            raw.pointee.workflow_execution_update_admitted_event_attributes = writer.present(value)
-        case .workflowExecutionOptionsUpdatedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 60
-            raw.pointee.workflow_execution_options_updated_event_attributes = writer.present(value)
-        case .workflowExecutionPausedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 63
-            raw.pointee.workflow_execution_paused_event_attributes = writer.present(value)
-        case .workflowExecutionUnpausedEventAttributes(let value):
-            raw.pointee.attributes_case.rawValue = 64
-            raw.pointee.workflow_execution_unpaused_event_attributes = writer.present(value)
-        }
-    }
 }
 
 extension Temporal {
     public struct WorkflowExecutionStartedEventAttributes: ComparedByEncoding {
-        public var workflowType: Temporal.WorkflowType?
-        public var parentWorkflowNamespace: String
-        public var parentWorkflowExecution: Temporal.WorkflowExecution?
-        public var parentInitiatedEventID: Int64
-        public var taskQueue: Temporal.TaskQueue?
-        public var input: [UInt8]
-        public var workflowExecutionTimeout: Temporal.Duration?
-        public var workflowRunTimeout: Temporal.Duration?
-        public var workflowTaskTimeout: Temporal.Duration?
-        public var continuedExecutionRunID: String
-        public var initiator: Temporal.ContinueAsNewInitiator
-        public var continuedFailure: [UInt8]
-        public var lastCompletionResult: [UInt8]
-        public var originalExecutionRunID: String
-        public var identity: String
-        public var firstExecutionRunID: String
-        public var retryPolicy: Temporal.RetryPolicy?
-        public var attempt: Int32
-        public var workflowExecutionExpirationTime: Temporal.Timestamp?
-        public var cronSchedule: String
-        public var firstWorkflowTaskBackoff: Temporal.Duration?
-        public var memo: [UInt8]
-        public var searchAttributes: [UInt8]
-        public var header: [UInt8]
-        public var parentWorkflowNamespaceID: String
-        public var workflowID: String
-        public var rootWorkflowExecution: Temporal.WorkflowExecution?
-        public var priority: [UInt8]
-        public var completionCallbacks: [Temporal.Callback]
-        public var propagatedNexusSerializationContext: [UInt8]
-        public var eagerExecutionAccepted: Bool
-        public var versioningOverride: [UInt8]
-        public var inheritedPinnedVersion: [UInt8]
-        public var inheritedAutoUpgradeInfo: [UInt8]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var workflowType: Temporal.WorkflowType?
+            @usableFromInline var parentWorkflowNamespace: String
+            @usableFromInline var parentWorkflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var parentInitiatedEventID: Int64
+            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var input: [UInt8]
+            @usableFromInline var workflowExecutionTimeout: Temporal.Duration?
+            @usableFromInline var workflowRunTimeout: Temporal.Duration?
+            @usableFromInline var workflowTaskTimeout: Temporal.Duration?
+            @usableFromInline var continuedExecutionRunID: String
+            @usableFromInline var initiator: Temporal.ContinueAsNewInitiator
+            @usableFromInline var continuedFailure: [UInt8]
+            @usableFromInline var lastCompletionResult: [UInt8]
+            @usableFromInline var originalExecutionRunID: String
+            @usableFromInline var identity: String
+            @usableFromInline var firstExecutionRunID: String
+            @usableFromInline var retryPolicy: Temporal.RetryPolicy?
+            @usableFromInline var attempt: Int32
+            @usableFromInline var workflowExecutionExpirationTime: Temporal.Timestamp?
+            @usableFromInline var cronSchedule: String
+            @usableFromInline var firstWorkflowTaskBackoff: Temporal.Duration?
+            @usableFromInline var memo: [UInt8]
+            @usableFromInline var searchAttributes: [UInt8]
+            @usableFromInline var header: [UInt8]
+            @usableFromInline var parentWorkflowNamespaceID: String
+            @usableFromInline var workflowID: String
+            @usableFromInline var rootWorkflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var priority: [UInt8]
+            @usableFromInline var completionCallbacks: [Temporal.Callback]
+            @usableFromInline var propagatedNexusSerializationContext: [UInt8]
+            @usableFromInline var eagerExecutionAccepted: Bool
+            @usableFromInline var versioningOverride: [UInt8]
+            @usableFromInline var inheritedPinnedVersion: [UInt8]
+            @usableFromInline var inheritedAutoUpgradeInfo: [UInt8]
+            init(workflowType: Temporal.WorkflowType?, parentWorkflowNamespace: String, parentWorkflowExecution: Temporal.WorkflowExecution?, parentInitiatedEventID: Int64, taskQueue: Temporal.TaskQueue?, input: [UInt8], workflowExecutionTimeout: Temporal.Duration?, workflowRunTimeout: Temporal.Duration?, workflowTaskTimeout: Temporal.Duration?, continuedExecutionRunID: String, initiator: Temporal.ContinueAsNewInitiator, continuedFailure: [UInt8], lastCompletionResult: [UInt8], originalExecutionRunID: String, identity: String, firstExecutionRunID: String, retryPolicy: Temporal.RetryPolicy?, attempt: Int32, workflowExecutionExpirationTime: Temporal.Timestamp?, cronSchedule: String, firstWorkflowTaskBackoff: Temporal.Duration?, memo: [UInt8], searchAttributes: [UInt8], header: [UInt8], parentWorkflowNamespaceID: String, workflowID: String, rootWorkflowExecution: Temporal.WorkflowExecution?, priority: [UInt8], completionCallbacks: [Temporal.Callback], propagatedNexusSerializationContext: [UInt8], eagerExecutionAccepted: Bool, versioningOverride: [UInt8], inheritedPinnedVersion: [UInt8], inheritedAutoUpgradeInfo: [UInt8]) {
+                self.workflowType = workflowType
+                self.parentWorkflowNamespace = parentWorkflowNamespace
+                self.parentWorkflowExecution = parentWorkflowExecution
+                self.parentInitiatedEventID = parentInitiatedEventID
+                self.taskQueue = taskQueue
+                self.input = input
+                self.workflowExecutionTimeout = workflowExecutionTimeout
+                self.workflowRunTimeout = workflowRunTimeout
+                self.workflowTaskTimeout = workflowTaskTimeout
+                self.continuedExecutionRunID = continuedExecutionRunID
+                self.initiator = initiator
+                self.continuedFailure = continuedFailure
+                self.lastCompletionResult = lastCompletionResult
+                self.originalExecutionRunID = originalExecutionRunID
+                self.identity = identity
+                self.firstExecutionRunID = firstExecutionRunID
+                self.retryPolicy = retryPolicy
+                self.attempt = attempt
+                self.workflowExecutionExpirationTime = workflowExecutionExpirationTime
+                self.cronSchedule = cronSchedule
+                self.firstWorkflowTaskBackoff = firstWorkflowTaskBackoff
+                self.memo = memo
+                self.searchAttributes = searchAttributes
+                self.header = header
+                self.parentWorkflowNamespaceID = parentWorkflowNamespaceID
+                self.workflowID = workflowID
+                self.rootWorkflowExecution = rootWorkflowExecution
+                self.priority = priority
+                self.completionCallbacks = completionCallbacks
+                self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
+                self.eagerExecutionAccepted = eagerExecutionAccepted
+                self.versioningOverride = versioningOverride
+                self.inheritedPinnedVersion = inheritedPinnedVersion
+                self.inheritedAutoUpgradeInfo = inheritedAutoUpgradeInfo
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var workflowType: Temporal.WorkflowType? {
+            _read { yield _fields.workflowType }
+            _modify { _own(); yield &_fields.workflowType }
+        }
+        @inlinable public var parentWorkflowNamespace: String {
+            _read { yield _fields.parentWorkflowNamespace }
+            _modify { _own(); yield &_fields.parentWorkflowNamespace }
+        }
+        @inlinable public var parentWorkflowExecution: Temporal.WorkflowExecution? {
+            _read { yield _fields.parentWorkflowExecution }
+            _modify { _own(); yield &_fields.parentWorkflowExecution }
+        }
+        @inlinable public var parentInitiatedEventID: Int64 {
+            _read { yield _fields.parentInitiatedEventID }
+            _modify { _own(); yield &_fields.parentInitiatedEventID }
+        }
+        @inlinable public var taskQueue: Temporal.TaskQueue? {
+            _read { yield _fields.taskQueue }
+            _modify { _own(); yield &_fields.taskQueue }
+        }
+        @inlinable public var input: [UInt8] {
+            _read { yield _fields.input }
+            _modify { _own(); yield &_fields.input }
+        }
+        @inlinable public var workflowExecutionTimeout: Temporal.Duration? {
+            _read { yield _fields.workflowExecutionTimeout }
+            _modify { _own(); yield &_fields.workflowExecutionTimeout }
+        }
+        @inlinable public var workflowRunTimeout: Temporal.Duration? {
+            _read { yield _fields.workflowRunTimeout }
+            _modify { _own(); yield &_fields.workflowRunTimeout }
+        }
+        @inlinable public var workflowTaskTimeout: Temporal.Duration? {
+            _read { yield _fields.workflowTaskTimeout }
+            _modify { _own(); yield &_fields.workflowTaskTimeout }
+        }
+        @inlinable public var continuedExecutionRunID: String {
+            _read { yield _fields.continuedExecutionRunID }
+            _modify { _own(); yield &_fields.continuedExecutionRunID }
+        }
+        @inlinable public var initiator: Temporal.ContinueAsNewInitiator {
+            _read { yield _fields.initiator }
+            _modify { _own(); yield &_fields.initiator }
+        }
+        @inlinable public var continuedFailure: [UInt8] {
+            _read { yield _fields.continuedFailure }
+            _modify { _own(); yield &_fields.continuedFailure }
+        }
+        @inlinable public var lastCompletionResult: [UInt8] {
+            _read { yield _fields.lastCompletionResult }
+            _modify { _own(); yield &_fields.lastCompletionResult }
+        }
+        @inlinable public var originalExecutionRunID: String {
+            _read { yield _fields.originalExecutionRunID }
+            _modify { _own(); yield &_fields.originalExecutionRunID }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var firstExecutionRunID: String {
+            _read { yield _fields.firstExecutionRunID }
+            _modify { _own(); yield &_fields.firstExecutionRunID }
+        }
+        @inlinable public var retryPolicy: Temporal.RetryPolicy? {
+            _read { yield _fields.retryPolicy }
+            _modify { _own(); yield &_fields.retryPolicy }
+        }
+        @inlinable public var attempt: Int32 {
+            _read { yield _fields.attempt }
+            _modify { _own(); yield &_fields.attempt }
+        }
+        @inlinable public var workflowExecutionExpirationTime: Temporal.Timestamp? {
+            _read { yield _fields.workflowExecutionExpirationTime }
+            _modify { _own(); yield &_fields.workflowExecutionExpirationTime }
+        }
+        @inlinable public var cronSchedule: String {
+            _read { yield _fields.cronSchedule }
+            _modify { _own(); yield &_fields.cronSchedule }
+        }
+        @inlinable public var firstWorkflowTaskBackoff: Temporal.Duration? {
+            _read { yield _fields.firstWorkflowTaskBackoff }
+            _modify { _own(); yield &_fields.firstWorkflowTaskBackoff }
+        }
+        @inlinable public var memo: [UInt8] {
+            _read { yield _fields.memo }
+            _modify { _own(); yield &_fields.memo }
+        }
+        @inlinable public var searchAttributes: [UInt8] {
+            _read { yield _fields.searchAttributes }
+            _modify { _own(); yield &_fields.searchAttributes }
+        }
+        @inlinable public var header: [UInt8] {
+            _read { yield _fields.header }
+            _modify { _own(); yield &_fields.header }
+        }
+        @inlinable public var parentWorkflowNamespaceID: String {
+            _read { yield _fields.parentWorkflowNamespaceID }
+            _modify { _own(); yield &_fields.parentWorkflowNamespaceID }
+        }
+        @inlinable public var workflowID: String {
+            _read { yield _fields.workflowID }
+            _modify { _own(); yield &_fields.workflowID }
+        }
+        @inlinable public var rootWorkflowExecution: Temporal.WorkflowExecution? {
+            _read { yield _fields.rootWorkflowExecution }
+            _modify { _own(); yield &_fields.rootWorkflowExecution }
+        }
+        @inlinable public var priority: [UInt8] {
+            _read { yield _fields.priority }
+            _modify { _own(); yield &_fields.priority }
+        }
+        @inlinable public var completionCallbacks: [Temporal.Callback] {
+            _read { yield _fields.completionCallbacks }
+            _modify { _own(); yield &_fields.completionCallbacks }
+        }
+        @inlinable public var propagatedNexusSerializationContext: [UInt8] {
+            _read { yield _fields.propagatedNexusSerializationContext }
+            _modify { _own(); yield &_fields.propagatedNexusSerializationContext }
+        }
+        @inlinable public var eagerExecutionAccepted: Bool {
+            _read { yield _fields.eagerExecutionAccepted }
+            _modify { _own(); yield &_fields.eagerExecutionAccepted }
+        }
+        @inlinable public var versioningOverride: [UInt8] {
+            _read { yield _fields.versioningOverride }
+            _modify { _own(); yield &_fields.versioningOverride }
+        }
+        @inlinable public var inheritedPinnedVersion: [UInt8] {
+            _read { yield _fields.inheritedPinnedVersion }
+            _modify { _own(); yield &_fields.inheritedPinnedVersion }
+        }
+        @inlinable public var inheritedAutoUpgradeInfo: [UInt8] {
+            _read { yield _fields.inheritedAutoUpgradeInfo }
+            _modify { _own(); yield &_fields.inheritedAutoUpgradeInfo }
+        }
 
         public init(workflowType: Temporal.WorkflowType? = nil, parentWorkflowNamespace: String = "", parentWorkflowExecution: Temporal.WorkflowExecution? = nil, parentInitiatedEventID: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, continuedExecutionRunID: String = "", initiator: Temporal.ContinueAsNewInitiator = .unspecified, continuedFailure: [UInt8] = [], lastCompletionResult: [UInt8] = [], originalExecutionRunID: String = "", identity: String = "", firstExecutionRunID: String = "", retryPolicy: Temporal.RetryPolicy? = nil, attempt: Int32 = 0, workflowExecutionExpirationTime: Temporal.Timestamp? = nil, cronSchedule: String = "", firstWorkflowTaskBackoff: Temporal.Duration? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], header: [UInt8] = [], parentWorkflowNamespaceID: String = "", workflowID: String = "", rootWorkflowExecution: Temporal.WorkflowExecution? = nil, priority: [UInt8] = [], completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = [], eagerExecutionAccepted: Bool = false, versioningOverride: [UInt8] = [], inheritedPinnedVersion: [UInt8] = [], inheritedAutoUpgradeInfo: [UInt8] = []) {
-            self.workflowType = workflowType
-            self.parentWorkflowNamespace = parentWorkflowNamespace
-            self.parentWorkflowExecution = parentWorkflowExecution
-            self.parentInitiatedEventID = parentInitiatedEventID
-            self.taskQueue = taskQueue
-            self.input = input
-            self.workflowExecutionTimeout = workflowExecutionTimeout
-            self.workflowRunTimeout = workflowRunTimeout
-            self.workflowTaskTimeout = workflowTaskTimeout
-            self.continuedExecutionRunID = continuedExecutionRunID
-            self.initiator = initiator
-            self.continuedFailure = continuedFailure
-            self.lastCompletionResult = lastCompletionResult
-            self.originalExecutionRunID = originalExecutionRunID
-            self.identity = identity
-            self.firstExecutionRunID = firstExecutionRunID
-            self.retryPolicy = retryPolicy
-            self.attempt = attempt
-            self.workflowExecutionExpirationTime = workflowExecutionExpirationTime
-            self.cronSchedule = cronSchedule
-            self.firstWorkflowTaskBackoff = firstWorkflowTaskBackoff
-            self.memo = memo
-            self.searchAttributes = searchAttributes
-            self.header = header
-            self.parentWorkflowNamespaceID = parentWorkflowNamespaceID
-            self.workflowID = workflowID
-            self.rootWorkflowExecution = rootWorkflowExecution
-            self.priority = priority
-            self.completionCallbacks = completionCallbacks
-            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
-            self.eagerExecutionAccepted = eagerExecutionAccepted
-            self.versioningOverride = versioningOverride
-            self.inheritedPinnedVersion = inheritedPinnedVersion
-            self.inheritedAutoUpgradeInfo = inheritedAutoUpgradeInfo
+            _fields = Fields(workflowType: workflowType, parentWorkflowNamespace: parentWorkflowNamespace, parentWorkflowExecution: parentWorkflowExecution, parentInitiatedEventID: parentInitiatedEventID, taskQueue: taskQueue, input: input, workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout, workflowTaskTimeout: workflowTaskTimeout, continuedExecutionRunID: continuedExecutionRunID, initiator: initiator, continuedFailure: continuedFailure, lastCompletionResult: lastCompletionResult, originalExecutionRunID: originalExecutionRunID, identity: identity, firstExecutionRunID: firstExecutionRunID, retryPolicy: retryPolicy, attempt: attempt, workflowExecutionExpirationTime: workflowExecutionExpirationTime, cronSchedule: cronSchedule, firstWorkflowTaskBackoff: firstWorkflowTaskBackoff, memo: memo, searchAttributes: searchAttributes, header: header, parentWorkflowNamespaceID: parentWorkflowNamespaceID, workflowID: workflowID, rootWorkflowExecution: rootWorkflowExecution, priority: priority, completionCallbacks: completionCallbacks, propagatedNexusSerializationContext: propagatedNexusSerializationContext, eagerExecutionAccepted: eagerExecutionAccepted, versioningOverride: versioningOverride, inheritedPinnedVersion: inheritedPinnedVersion, inheritedAutoUpgradeInfo: inheritedAutoUpgradeInfo)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(workflowType: _fields.workflowType, parentWorkflowNamespace: _fields.parentWorkflowNamespace, parentWorkflowExecution: _fields.parentWorkflowExecution, parentInitiatedEventID: _fields.parentInitiatedEventID, taskQueue: _fields.taskQueue, input: _fields.input, workflowExecutionTimeout: _fields.workflowExecutionTimeout, workflowRunTimeout: _fields.workflowRunTimeout, workflowTaskTimeout: _fields.workflowTaskTimeout, continuedExecutionRunID: _fields.continuedExecutionRunID, initiator: _fields.initiator, continuedFailure: _fields.continuedFailure, lastCompletionResult: _fields.lastCompletionResult, originalExecutionRunID: _fields.originalExecutionRunID, identity: _fields.identity, firstExecutionRunID: _fields.firstExecutionRunID, retryPolicy: _fields.retryPolicy, attempt: _fields.attempt, workflowExecutionExpirationTime: _fields.workflowExecutionExpirationTime, cronSchedule: _fields.cronSchedule, firstWorkflowTaskBackoff: _fields.firstWorkflowTaskBackoff, memo: _fields.memo, searchAttributes: _fields.searchAttributes, header: _fields.header, parentWorkflowNamespaceID: _fields.parentWorkflowNamespaceID, workflowID: _fields.workflowID, rootWorkflowExecution: _fields.rootWorkflowExecution, priority: _fields.priority, completionCallbacks: _fields.completionCallbacks, propagatedNexusSerializationContext: _fields.propagatedNexusSerializationContext, eagerExecutionAccepted: _fields.eagerExecutionAccepted, versioningOverride: _fields.versioningOverride, inheritedPinnedVersion: _fields.inheritedPinnedVersion, inheritedAutoUpgradeInfo: _fields.inheritedAutoUpgradeInfo) }
     }
 }
 
@@ -453,7 +483,7 @@ extension Temporal.WorkflowExecutionStartedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -493,42 +523,41 @@ extension Temporal.WorkflowExecutionStartedEventAttributes: ProtobufMessage {
             inheritedAutoUpgradeInfo: FieldReader.bytes(raw.pointee.inherited_auto_upgrade_info))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.parent_workflow_namespace = writer.text(self.parentWorkflowNamespace)
-        raw.pointee.parent_workflow_execution = writer.message(self.parentWorkflowExecution)
-        raw.pointee.parent_initiated_event_id = self.parentInitiatedEventID
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.workflow_execution_timeout = writer.message(self.workflowExecutionTimeout)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
-        raw.pointee.continued_execution_run_id = writer.text(self.continuedExecutionRunID)
-        raw.pointee.initiator = .init(rawValue: .init(truncatingIfNeeded: self.initiator.rawValue))
-        raw.pointee.continued_failure = writer.bytes(self.continuedFailure)
-        raw.pointee.last_completion_result = writer.bytes(self.lastCompletionResult)
-        raw.pointee.original_execution_run_id = writer.text(self.originalExecutionRunID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.attempt = self.attempt
-        raw.pointee.workflow_execution_expiration_time = writer.message(self.workflowExecutionExpirationTime)
-        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
-        raw.pointee.first_workflow_task_backoff = writer.message(self.firstWorkflowTaskBackoff)
-        raw.pointee.memo = writer.bytes(self.memo)
-        raw.pointee.search_attributes = writer.bytes(self.searchAttributes)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.parent_workflow_namespace_id = writer.text(self.parentWorkflowNamespaceID)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.root_workflow_execution = writer.message(self.rootWorkflowExecution)
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.n_completion_callbacks = self.completionCallbacks.count
-        raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
-        raw.pointee.eager_execution_accepted = self.eagerExecutionAccepted ? 1 : 0
-        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
-        raw.pointee.inherited_pinned_version = writer.bytes(self.inheritedPinnedVersion)
-        raw.pointee.inherited_auto_upgrade_info = writer.bytes(self.inheritedAutoUpgradeInfo)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(44, self.propagatedNexusSerializationContext) }
+        if !self.inheritedAutoUpgradeInfo.isEmpty { writer.bytes(39, self.inheritedAutoUpgradeInfo) }
+        if self.eagerExecutionAccepted { writer.varint(38, self.eagerExecutionAccepted ? 1 : 0) }
+        if !self.inheritedPinnedVersion.isEmpty { writer.bytes(37, self.inheritedPinnedVersion) }
+        if !self.priority.isEmpty { writer.bytes(35, self.priority) }
+        if !self.versioningOverride.isEmpty { writer.bytes(33, self.versioningOverride) }
+        if let value = self.rootWorkflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(31, since: mark) } }
+        for element in self.completionCallbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(30, since: mark) } }
+        if !self.workflowID.isEmpty { writer.text(28, self.workflowID) }
+        if !self.parentWorkflowNamespaceID.isEmpty { writer.text(27, self.parentWorkflowNamespaceID) }
+        if !self.header.isEmpty { writer.bytes(25, self.header) }
+        if !self.searchAttributes.isEmpty { writer.bytes(23, self.searchAttributes) }
+        if !self.memo.isEmpty { writer.bytes(22, self.memo) }
+        if let value = self.firstWorkflowTaskBackoff { do { let mark = writer.count; value.write(to: &writer); writer.header(21, since: mark) } }
+        if !self.cronSchedule.isEmpty { writer.text(20, self.cronSchedule) }
+        if let value = self.workflowExecutionExpirationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) } }
+        if self.attempt != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.attempt)) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if !self.firstExecutionRunID.isEmpty { writer.text(16, self.firstExecutionRunID) }
+        if !self.identity.isEmpty { writer.text(15, self.identity) }
+        if !self.originalExecutionRunID.isEmpty { writer.text(14, self.originalExecutionRunID) }
+        if !self.lastCompletionResult.isEmpty { writer.bytes(13, self.lastCompletionResult) }
+        if !self.continuedFailure.isEmpty { writer.bytes(12, self.continuedFailure) }
+        if self.initiator.rawValue != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.initiator.rawValue)) }
+        if !self.continuedExecutionRunID.isEmpty { writer.text(10, self.continuedExecutionRunID) }
+        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.workflowExecutionTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(6, self.input) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.parentInitiatedEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.parentInitiatedEventID)) }
+        if let value = self.parentWorkflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.parentWorkflowNamespace.isEmpty { writer.text(2, self.parentWorkflowNamespace) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -557,7 +586,7 @@ extension Temporal.WorkflowExecutionCompletedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -566,10 +595,10 @@ extension Temporal.WorkflowExecutionCompletedEventAttributes: ProtobufMessage {
             newExecutionRunID: try FieldReader.text(raw.pointee.new_execution_run_id, "temporal.api.history.v1.WorkflowExecutionCompletedEventAttributes.new_execution_run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.result = writer.bytes(self.result)
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.new_execution_run_id = writer.text(self.newExecutionRunID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.newExecutionRunID.isEmpty { writer.text(3, self.newExecutionRunID) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if !self.result.isEmpty { writer.bytes(1, self.result) }
     }
 }
 
@@ -600,7 +629,7 @@ extension Temporal.WorkflowExecutionFailedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -610,11 +639,11 @@ extension Temporal.WorkflowExecutionFailedEventAttributes: ProtobufMessage {
             newExecutionRunID: try FieldReader.text(raw.pointee.new_execution_run_id, "temporal.api.history.v1.WorkflowExecutionFailedEventAttributes.new_execution_run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.retry_state = .init(rawValue: .init(truncatingIfNeeded: self.retryState.rawValue))
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.new_execution_run_id = writer.text(self.newExecutionRunID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.newExecutionRunID.isEmpty { writer.text(4, self.newExecutionRunID) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.retryState.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
+        if !self.failure.isEmpty { writer.bytes(1, self.failure) }
     }
 }
 
@@ -641,7 +670,7 @@ extension Temporal.WorkflowExecutionTimedOutEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -649,9 +678,9 @@ extension Temporal.WorkflowExecutionTimedOutEventAttributes: ProtobufMessage {
             newExecutionRunID: try FieldReader.text(raw.pointee.new_execution_run_id, "temporal.api.history.v1.WorkflowExecutionTimedOutEventAttributes.new_execution_run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.retry_state = .init(rawValue: .init(truncatingIfNeeded: self.retryState.rawValue))
-        raw.pointee.new_execution_run_id = writer.text(self.newExecutionRunID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.newExecutionRunID.isEmpty { writer.text(2, self.newExecutionRunID) }
+        if self.retryState.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
     }
 }
 
@@ -702,7 +731,7 @@ extension Temporal.WorkflowExecutionContinuedAsNewEventAttributes: ProtobufMessa
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -722,21 +751,21 @@ extension Temporal.WorkflowExecutionContinuedAsNewEventAttributes: ProtobufMessa
             initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.initial_versioning_behavior.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.new_execution_run_id = writer.text(self.newExecutionRunID)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.backoff_start_interval = writer.message(self.backoffStartInterval)
-        raw.pointee.initiator = .init(rawValue: .init(truncatingIfNeeded: self.initiator.rawValue))
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.memo = writer.bytes(self.memo)
-        raw.pointee.search_attributes = writer.bytes(self.searchAttributes)
-        raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
-        raw.pointee.initial_versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.initialVersioningBehavior.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.initialVersioningBehavior.rawValue != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.initialVersioningBehavior.rawValue)) }
+        if self.inheritBuildID { writer.varint(15, self.inheritBuildID ? 1 : 0) }
+        if !self.searchAttributes.isEmpty { writer.bytes(14, self.searchAttributes) }
+        if !self.memo.isEmpty { writer.bytes(13, self.memo) }
+        if !self.header.isEmpty { writer.bytes(12, self.header) }
+        if self.initiator.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.initiator.rawValue)) }
+        if let value = self.backoffStartInterval { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(4, self.input) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.newExecutionRunID.isEmpty { writer.text(1, self.newExecutionRunID) }
     }
 }
 
@@ -765,7 +794,7 @@ extension Temporal.WorkflowTaskScheduledEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -774,10 +803,10 @@ extension Temporal.WorkflowTaskScheduledEventAttributes: ProtobufMessage {
             attempt: raw.pointee.attempt)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.attempt = self.attempt
+    public func write(to writer: inout FieldWriter) {
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -812,7 +841,7 @@ extension Temporal.WorkflowTaskStartedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -824,41 +853,91 @@ extension Temporal.WorkflowTaskStartedEventAttributes: ProtobufMessage {
             targetWorkerDeploymentVersionChanged: raw.pointee.target_worker_deployment_version_changed != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.suggest_continue_as_new = self.suggestContinueAsNew ? 1 : 0
-        raw.pointee.history_size_bytes = self.historySizeBytes
-        raw.pointee.target_worker_deployment_version_changed = self.targetWorkerDeploymentVersionChanged ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.targetWorkerDeploymentVersionChanged { writer.varint(9, self.targetWorkerDeploymentVersionChanged ? 1 : 0) }
+        if self.historySizeBytes != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.historySizeBytes)) }
+        if self.suggestContinueAsNew { writer.varint(4, self.suggestContinueAsNew ? 1 : 0) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
 extension Temporal {
     public struct WorkflowTaskCompletedEventAttributes: ComparedByEncoding {
-        public var scheduledEventID: Int64
-        public var startedEventID: Int64
-        public var identity: String
-        public var binaryChecksum: String
-        public var workerVersion: Temporal.WorkerVersionStamp?
-        public var sdkMetadata: [UInt8]
-        public var meteringMetadata: [UInt8]
-        public var versioningBehavior: Temporal.VersioningBehavior
-        public var workerDeploymentName: String
-        public var deploymentVersion: [UInt8]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var scheduledEventID: Int64
+            @usableFromInline var startedEventID: Int64
+            @usableFromInline var identity: String
+            @usableFromInline var binaryChecksum: String
+            @usableFromInline var workerVersion: Temporal.WorkerVersionStamp?
+            @usableFromInline var sdkMetadata: [UInt8]
+            @usableFromInline var meteringMetadata: [UInt8]
+            @usableFromInline var versioningBehavior: Temporal.VersioningBehavior
+            @usableFromInline var workerDeploymentName: String
+            @usableFromInline var deploymentVersion: [UInt8]
+            init(scheduledEventID: Int64, startedEventID: Int64, identity: String, binaryChecksum: String, workerVersion: Temporal.WorkerVersionStamp?, sdkMetadata: [UInt8], meteringMetadata: [UInt8], versioningBehavior: Temporal.VersioningBehavior, workerDeploymentName: String, deploymentVersion: [UInt8]) {
+                self.scheduledEventID = scheduledEventID
+                self.startedEventID = startedEventID
+                self.identity = identity
+                self.binaryChecksum = binaryChecksum
+                self.workerVersion = workerVersion
+                self.sdkMetadata = sdkMetadata
+                self.meteringMetadata = meteringMetadata
+                self.versioningBehavior = versioningBehavior
+                self.workerDeploymentName = workerDeploymentName
+                self.deploymentVersion = deploymentVersion
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var scheduledEventID: Int64 {
+            _read { yield _fields.scheduledEventID }
+            _modify { _own(); yield &_fields.scheduledEventID }
+        }
+        @inlinable public var startedEventID: Int64 {
+            _read { yield _fields.startedEventID }
+            _modify { _own(); yield &_fields.startedEventID }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var binaryChecksum: String {
+            _read { yield _fields.binaryChecksum }
+            _modify { _own(); yield &_fields.binaryChecksum }
+        }
+        @inlinable public var workerVersion: Temporal.WorkerVersionStamp? {
+            _read { yield _fields.workerVersion }
+            _modify { _own(); yield &_fields.workerVersion }
+        }
+        @inlinable public var sdkMetadata: [UInt8] {
+            _read { yield _fields.sdkMetadata }
+            _modify { _own(); yield &_fields.sdkMetadata }
+        }
+        @inlinable public var meteringMetadata: [UInt8] {
+            _read { yield _fields.meteringMetadata }
+            _modify { _own(); yield &_fields.meteringMetadata }
+        }
+        @inlinable public var versioningBehavior: Temporal.VersioningBehavior {
+            _read { yield _fields.versioningBehavior }
+            _modify { _own(); yield &_fields.versioningBehavior }
+        }
+        @inlinable public var workerDeploymentName: String {
+            _read { yield _fields.workerDeploymentName }
+            _modify { _own(); yield &_fields.workerDeploymentName }
+        }
+        @inlinable public var deploymentVersion: [UInt8] {
+            _read { yield _fields.deploymentVersion }
+            _modify { _own(); yield &_fields.deploymentVersion }
+        }
 
         public init(scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, identity: String = "", binaryChecksum: String = "", workerVersion: Temporal.WorkerVersionStamp? = nil, sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], versioningBehavior: Temporal.VersioningBehavior = .unspecified, workerDeploymentName: String = "", deploymentVersion: [UInt8] = []) {
-            self.scheduledEventID = scheduledEventID
-            self.startedEventID = startedEventID
-            self.identity = identity
-            self.binaryChecksum = binaryChecksum
-            self.workerVersion = workerVersion
-            self.sdkMetadata = sdkMetadata
-            self.meteringMetadata = meteringMetadata
-            self.versioningBehavior = versioningBehavior
-            self.workerDeploymentName = workerDeploymentName
-            self.deploymentVersion = deploymentVersion
+            _fields = Fields(scheduledEventID: scheduledEventID, startedEventID: startedEventID, identity: identity, binaryChecksum: binaryChecksum, workerVersion: workerVersion, sdkMetadata: sdkMetadata, meteringMetadata: meteringMetadata, versioningBehavior: versioningBehavior, workerDeploymentName: workerDeploymentName, deploymentVersion: deploymentVersion)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, startedEventID: _fields.startedEventID, identity: _fields.identity, binaryChecksum: _fields.binaryChecksum, workerVersion: _fields.workerVersion, sdkMetadata: _fields.sdkMetadata, meteringMetadata: _fields.meteringMetadata, versioningBehavior: _fields.versioningBehavior, workerDeploymentName: _fields.workerDeploymentName, deploymentVersion: _fields.deploymentVersion) }
     }
 }
 
@@ -873,7 +952,7 @@ extension Temporal.WorkflowTaskCompletedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -889,17 +968,17 @@ extension Temporal.WorkflowTaskCompletedEventAttributes: ProtobufMessage {
             deploymentVersion: FieldReader.bytes(raw.pointee.deployment_version))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.binary_checksum = writer.text(self.binaryChecksum)
-        raw.pointee.worker_version = writer.message(self.workerVersion)
-        raw.pointee.sdk_metadata = writer.bytes(self.sdkMetadata)
-        raw.pointee.metering_metadata = writer.bytes(self.meteringMetadata)
-        raw.pointee.versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.versioningBehavior.rawValue))
-        raw.pointee.worker_deployment_name = writer.text(self.workerDeploymentName)
-        raw.pointee.deployment_version = writer.bytes(self.deploymentVersion)
+    public func write(to writer: inout FieldWriter) {
+        if !self.meteringMetadata.isEmpty { writer.bytes(13, self.meteringMetadata) }
+        if !self.deploymentVersion.isEmpty { writer.bytes(11, self.deploymentVersion) }
+        if !self.workerDeploymentName.isEmpty { writer.text(10, self.workerDeploymentName) }
+        if self.versioningBehavior.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.versioningBehavior.rawValue)) }
+        if !self.sdkMetadata.isEmpty { writer.bytes(6, self.sdkMetadata) }
+        if let value = self.workerVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.binaryChecksum.isEmpty { writer.text(4, self.binaryChecksum) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -928,7 +1007,7 @@ extension Temporal.WorkflowTaskTimedOutEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -937,10 +1016,10 @@ extension Temporal.WorkflowTaskTimedOutEventAttributes: ProtobufMessage {
             timeoutType: Temporal.TimeoutType(rawValue: Int32(truncatingIfNeeded: raw.pointee.timeout_type.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.timeout_type = .init(rawValue: .init(truncatingIfNeeded: self.timeoutType.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.timeoutType.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.timeoutType.rawValue)) }
+        if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -977,7 +1056,7 @@ extension Temporal.WorkflowTaskFailedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -990,48 +1069,110 @@ extension Temporal.WorkflowTaskFailedEventAttributes: ProtobufMessage {
             newRunID: try FieldReader.text(raw.pointee.new_run_id, "temporal.api.history.v1.WorkflowTaskFailedEventAttributes.new_run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.base_run_id = writer.text(self.baseRunID)
-        raw.pointee.new_run_id = writer.text(self.newRunID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.newRunID.isEmpty { writer.text(7, self.newRunID) }
+        if !self.baseRunID.isEmpty { writer.text(6, self.baseRunID) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.failure.isEmpty { writer.bytes(4, self.failure) }
+        if self.cause.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.cause.rawValue)) }
+        if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
 extension Temporal {
     public struct ActivityTaskScheduledEventAttributes: ComparedByEncoding {
-        public var activityID: String
-        public var activityType: Temporal.ActivityType?
-        public var taskQueue: Temporal.TaskQueue?
-        public var header: [UInt8]
-        public var input: [UInt8]
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
-        public var heartbeatTimeout: Temporal.Duration?
-        public var workflowTaskCompletedEventID: Int64
-        public var retryPolicy: Temporal.RetryPolicy?
-        public var useWorkflowBuildID: Bool
-        public var priority: [UInt8]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var activityID: String
+            @usableFromInline var activityType: Temporal.ActivityType?
+            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var header: [UInt8]
+            @usableFromInline var input: [UInt8]
+            @usableFromInline var scheduleToCloseTimeout: Temporal.Duration?
+            @usableFromInline var scheduleToStartTimeout: Temporal.Duration?
+            @usableFromInline var startToCloseTimeout: Temporal.Duration?
+            @usableFromInline var heartbeatTimeout: Temporal.Duration?
+            @usableFromInline var workflowTaskCompletedEventID: Int64
+            @usableFromInline var retryPolicy: Temporal.RetryPolicy?
+            @usableFromInline var useWorkflowBuildID: Bool
+            @usableFromInline var priority: [UInt8]
+            init(activityID: String, activityType: Temporal.ActivityType?, taskQueue: Temporal.TaskQueue?, header: [UInt8], input: [UInt8], scheduleToCloseTimeout: Temporal.Duration?, scheduleToStartTimeout: Temporal.Duration?, startToCloseTimeout: Temporal.Duration?, heartbeatTimeout: Temporal.Duration?, workflowTaskCompletedEventID: Int64, retryPolicy: Temporal.RetryPolicy?, useWorkflowBuildID: Bool, priority: [UInt8]) {
+                self.activityID = activityID
+                self.activityType = activityType
+                self.taskQueue = taskQueue
+                self.header = header
+                self.input = input
+                self.scheduleToCloseTimeout = scheduleToCloseTimeout
+                self.scheduleToStartTimeout = scheduleToStartTimeout
+                self.startToCloseTimeout = startToCloseTimeout
+                self.heartbeatTimeout = heartbeatTimeout
+                self.workflowTaskCompletedEventID = workflowTaskCompletedEventID
+                self.retryPolicy = retryPolicy
+                self.useWorkflowBuildID = useWorkflowBuildID
+                self.priority = priority
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var activityID: String {
+            _read { yield _fields.activityID }
+            _modify { _own(); yield &_fields.activityID }
+        }
+        @inlinable public var activityType: Temporal.ActivityType? {
+            _read { yield _fields.activityType }
+            _modify { _own(); yield &_fields.activityType }
+        }
+        @inlinable public var taskQueue: Temporal.TaskQueue? {
+            _read { yield _fields.taskQueue }
+            _modify { _own(); yield &_fields.taskQueue }
+        }
+        @inlinable public var header: [UInt8] {
+            _read { yield _fields.header }
+            _modify { _own(); yield &_fields.header }
+        }
+        @inlinable public var input: [UInt8] {
+            _read { yield _fields.input }
+            _modify { _own(); yield &_fields.input }
+        }
+        @inlinable public var scheduleToCloseTimeout: Temporal.Duration? {
+            _read { yield _fields.scheduleToCloseTimeout }
+            _modify { _own(); yield &_fields.scheduleToCloseTimeout }
+        }
+        @inlinable public var scheduleToStartTimeout: Temporal.Duration? {
+            _read { yield _fields.scheduleToStartTimeout }
+            _modify { _own(); yield &_fields.scheduleToStartTimeout }
+        }
+        @inlinable public var startToCloseTimeout: Temporal.Duration? {
+            _read { yield _fields.startToCloseTimeout }
+            _modify { _own(); yield &_fields.startToCloseTimeout }
+        }
+        @inlinable public var heartbeatTimeout: Temporal.Duration? {
+            _read { yield _fields.heartbeatTimeout }
+            _modify { _own(); yield &_fields.heartbeatTimeout }
+        }
+        @inlinable public var workflowTaskCompletedEventID: Int64 {
+            _read { yield _fields.workflowTaskCompletedEventID }
+            _modify { _own(); yield &_fields.workflowTaskCompletedEventID }
+        }
+        @inlinable public var retryPolicy: Temporal.RetryPolicy? {
+            _read { yield _fields.retryPolicy }
+            _modify { _own(); yield &_fields.retryPolicy }
+        }
+        @inlinable public var useWorkflowBuildID: Bool {
+            _read { yield _fields.useWorkflowBuildID }
+            _modify { _own(); yield &_fields.useWorkflowBuildID }
+        }
+        @inlinable public var priority: [UInt8] {
+            _read { yield _fields.priority }
+            _modify { _own(); yield &_fields.priority }
+        }
 
         public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, taskQueue: Temporal.TaskQueue? = nil, header: [UInt8] = [], input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, workflowTaskCompletedEventID: Int64 = 0, retryPolicy: Temporal.RetryPolicy? = nil, useWorkflowBuildID: Bool = false, priority: [UInt8] = []) {
-            self.activityID = activityID
-            self.activityType = activityType
-            self.taskQueue = taskQueue
-            self.header = header
-            self.input = input
-            self.scheduleToCloseTimeout = scheduleToCloseTimeout
-            self.scheduleToStartTimeout = scheduleToStartTimeout
-            self.startToCloseTimeout = startToCloseTimeout
-            self.heartbeatTimeout = heartbeatTimeout
-            self.workflowTaskCompletedEventID = workflowTaskCompletedEventID
-            self.retryPolicy = retryPolicy
-            self.useWorkflowBuildID = useWorkflowBuildID
-            self.priority = priority
+            _fields = Fields(activityID: activityID, activityType: activityType, taskQueue: taskQueue, header: header, input: input, scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout, startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, workflowTaskCompletedEventID: workflowTaskCompletedEventID, retryPolicy: retryPolicy, useWorkflowBuildID: useWorkflowBuildID, priority: priority)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(activityID: _fields.activityID, activityType: _fields.activityType, taskQueue: _fields.taskQueue, header: _fields.header, input: _fields.input, scheduleToCloseTimeout: _fields.scheduleToCloseTimeout, scheduleToStartTimeout: _fields.scheduleToStartTimeout, startToCloseTimeout: _fields.startToCloseTimeout, heartbeatTimeout: _fields.heartbeatTimeout, workflowTaskCompletedEventID: _fields.workflowTaskCompletedEventID, retryPolicy: _fields.retryPolicy, useWorkflowBuildID: _fields.useWorkflowBuildID, priority: _fields.priority) }
     }
 }
 
@@ -1046,7 +1187,7 @@ extension Temporal.ActivityTaskScheduledEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1065,20 +1206,20 @@ extension Temporal.ActivityTaskScheduledEventAttributes: ProtobufMessage {
             priority: FieldReader.bytes(raw.pointee.priority))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.activity_type = writer.message(self.activityType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.use_workflow_build_id = self.useWorkflowBuildID ? 1 : 0
-        raw.pointee.priority = writer.bytes(self.priority)
+    public func write(to writer: inout FieldWriter) {
+        if !self.priority.isEmpty { writer.bytes(14, self.priority) }
+        if self.useWorkflowBuildID { writer.varint(13, self.useWorkflowBuildID ? 1 : 0) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if let value = self.heartbeatTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(6, self.input) }
+        if !self.header.isEmpty { writer.bytes(5, self.header) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.activityType { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.activityID.isEmpty { writer.text(1, self.activityID) }
     }
 }
 
@@ -1111,7 +1252,7 @@ extension Temporal.ActivityTaskStartedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1122,12 +1263,12 @@ extension Temporal.ActivityTaskStartedEventAttributes: ProtobufMessage {
             lastFailure: FieldReader.bytes(raw.pointee.last_failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.attempt = self.attempt
-        raw.pointee.last_failure = writer.bytes(self.lastFailure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.lastFailure.isEmpty { writer.bytes(5, self.lastFailure) }
+        if self.attempt != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.attempt)) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -1158,7 +1299,7 @@ extension Temporal.ActivityTaskCompletedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1168,11 +1309,11 @@ extension Temporal.ActivityTaskCompletedEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.ActivityTaskCompletedEventAttributes.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.result = writer.bytes(self.result)
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if self.startedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if !self.result.isEmpty { writer.bytes(1, self.result) }
     }
 }
 
@@ -1205,7 +1346,7 @@ extension Temporal.ActivityTaskFailedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1216,12 +1357,12 @@ extension Temporal.ActivityTaskFailedEventAttributes: ProtobufMessage {
             retryState: Temporal.RetryState(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.retry_state = .init(rawValue: .init(truncatingIfNeeded: self.retryState.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.retryState.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if self.startedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if !self.failure.isEmpty { writer.bytes(1, self.failure) }
     }
 }
 
@@ -1252,7 +1393,7 @@ extension Temporal.ActivityTaskTimedOutEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1262,11 +1403,11 @@ extension Temporal.ActivityTaskTimedOutEventAttributes: ProtobufMessage {
             retryState: Temporal.RetryState(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.retry_state = .init(rawValue: .init(truncatingIfNeeded: self.retryState.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.retryState.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
+        if self.startedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if !self.failure.isEmpty { writer.bytes(1, self.failure) }
     }
 }
 
@@ -1293,7 +1434,7 @@ extension Temporal.ActivityTaskCancelRequestedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1301,9 +1442,9 @@ extension Temporal.ActivityTaskCancelRequestedEventAttributes: ProtobufMessage {
             workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -1336,7 +1477,7 @@ extension Temporal.ActivityTaskCanceledEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1347,12 +1488,12 @@ extension Temporal.ActivityTaskCanceledEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.ActivityTaskCanceledEventAttributes.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.latest_cancel_requested_event_id = self.latestCancelRequestedEventID
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if self.startedEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if self.latestCancelRequestedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.latestCancelRequestedEventID)) }
+        if !self.details.isEmpty { writer.bytes(1, self.details) }
     }
 }
 
@@ -1381,7 +1522,7 @@ extension Temporal.TimerStartedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1390,10 +1531,10 @@ extension Temporal.TimerStartedEventAttributes: ProtobufMessage {
             workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.timer_id = writer.text(self.timerID)
-        raw.pointee.start_to_fire_timeout = writer.message(self.startToFireTimeout)
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if let value = self.startToFireTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.timerID.isEmpty { writer.text(1, self.timerID) }
     }
 }
 
@@ -1420,7 +1561,7 @@ extension Temporal.TimerFiredEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1428,9 +1569,9 @@ extension Temporal.TimerFiredEventAttributes: ProtobufMessage {
             startedEventID: raw.pointee.started_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.timer_id = writer.text(self.timerID)
-        raw.pointee.started_event_id = self.startedEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if !self.timerID.isEmpty { writer.text(1, self.timerID) }
     }
 }
 
@@ -1461,7 +1602,7 @@ extension Temporal.TimerCanceledEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1471,11 +1612,11 @@ extension Temporal.TimerCanceledEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.TimerCanceledEventAttributes.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.timer_id = writer.text(self.timerID)
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if !self.timerID.isEmpty { writer.text(1, self.timerID) }
     }
 }
 
@@ -1508,7 +1649,7 @@ extension Temporal.MarkerRecordedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1519,13 +1660,12 @@ extension Temporal.MarkerRecordedEventAttributes: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.marker_name = writer.text(self.markerName)
-        raw.pointee.n_details = self.details.count
-        raw.pointee.details = writer.map(self.details, FieldWriter.precedes) { (entry, key, value) in temporal__api__history__v1__marker_recorded_event_attributes__details_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.bytes(value) }
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(5, self.failure) }
+        if !self.header.isEmpty { writer.bytes(4, self.header) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if !self.details.isEmpty { for (key, element) in FieldWriter.descending(self.details) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
+        if !self.markerName.isEmpty { writer.text(1, self.markerName) }
     }
 }
 
@@ -1560,7 +1700,7 @@ extension Temporal.WorkflowExecutionSignaledEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1572,13 +1712,13 @@ extension Temporal.WorkflowExecutionSignaledEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowExecutionSignaledEventAttributes.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.signal_name = writer.text(self.signalName)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.external_workflow_execution = writer.message(self.externalWorkflowExecution)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(7, self.requestID) }
+        if let value = self.externalWorkflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.header.isEmpty { writer.bytes(4, self.header) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.input.isEmpty { writer.bytes(2, self.input) }
+        if !self.signalName.isEmpty { writer.text(1, self.signalName) }
     }
 }
 
@@ -1607,7 +1747,7 @@ extension Temporal.WorkflowExecutionPausedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1616,10 +1756,10 @@ extension Temporal.WorkflowExecutionPausedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowExecutionPausedEventAttributes.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -1648,7 +1788,7 @@ extension Temporal.WorkflowExecutionUnpausedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1657,10 +1797,10 @@ extension Temporal.WorkflowExecutionUnpausedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowExecutionUnpausedEventAttributes.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -1689,7 +1829,7 @@ extension Temporal.WorkflowExecutionTerminatedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1698,10 +1838,10 @@ extension Temporal.WorkflowExecutionTerminatedEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.WorkflowExecutionTerminatedEventAttributes.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.details.isEmpty { writer.bytes(2, self.details) }
+        if !self.reason.isEmpty { writer.text(1, self.reason) }
     }
 }
 
@@ -1732,7 +1872,7 @@ extension Temporal.WorkflowExecutionCancelRequestedEventAttributes: ProtobufMess
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1742,11 +1882,11 @@ extension Temporal.WorkflowExecutionCancelRequestedEventAttributes: ProtobufMess
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.WorkflowExecutionCancelRequestedEventAttributes.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cause = writer.text(self.cause)
-        raw.pointee.external_initiated_event_id = self.externalInitiatedEventID
-        raw.pointee.external_workflow_execution = writer.message(self.externalWorkflowExecution)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if let value = self.externalWorkflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.externalInitiatedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.externalInitiatedEventID)) }
+        if !self.cause.isEmpty { writer.text(1, self.cause) }
     }
 }
 
@@ -1773,7 +1913,7 @@ extension Temporal.WorkflowExecutionCanceledEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1781,9 +1921,9 @@ extension Temporal.WorkflowExecutionCanceledEventAttributes: ProtobufMessage {
             details: FieldReader.bytes(raw.pointee.details))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.details = writer.bytes(self.details)
+    public func write(to writer: inout FieldWriter) {
+        if !self.details.isEmpty { writer.bytes(2, self.details) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
     }
 }
 
@@ -1810,7 +1950,7 @@ extension Temporal.UpsertWorkflowSearchAttributesEventAttributes: ProtobufMessag
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1818,9 +1958,9 @@ extension Temporal.UpsertWorkflowSearchAttributesEventAttributes: ProtobufMessag
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
     }
 }
 
@@ -1847,7 +1987,7 @@ extension Temporal.WorkflowPropertiesModifiedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1855,9 +1995,9 @@ extension Temporal.WorkflowPropertiesModifiedEventAttributes: ProtobufMessage {
             upsertedMemo: try FieldReader.message(raw.pointee.upserted_memo))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.upserted_memo = writer.message(self.upsertedMemo)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.upsertedMemo { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
     }
 }
 
@@ -1922,7 +2062,7 @@ extension Temporal.StartChildWorkflowExecutionInitiatedEventAttributes: Protobuf
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1949,28 +2089,28 @@ extension Temporal.StartChildWorkflowExecutionInitiatedEventAttributes: Protobuf
             versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.workflow_execution_timeout = writer.message(self.workflowExecutionTimeout)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
-        raw.pointee.parent_close_policy = .init(rawValue: .init(truncatingIfNeeded: self.parentClosePolicy.rawValue))
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.workflow_id_reuse_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue))
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
-        raw.pointee.inherit_build_id = self.inheritBuildID ? 1 : 0
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
+    public func write(to writer: inout FieldWriter) {
+        if !self.versioningOverride.isEmpty { writer.bytes(24, self.versioningOverride) }
+        if !self.priority.isEmpty { writer.bytes(20, self.priority) }
+        if self.inheritBuildID { writer.varint(19, self.inheritBuildID ? 1 : 0) }
+        if !self.namespaceID.isEmpty { writer.text(18, self.namespaceID) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
+        if !self.header.isEmpty { writer.bytes(15, self.header) }
+        if !self.cronSchedule.isEmpty { writer.text(14, self.cronSchedule) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
+        if self.workflowIDReusePolicy.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue)) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if !self.control.isEmpty { writer.text(10, self.control) }
+        if self.parentClosePolicy.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.parentClosePolicy.rawValue)) }
+        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.workflowExecutionTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(5, self.input) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2009,7 +2149,7 @@ extension Temporal.StartChildWorkflowExecutionFailedEventAttributes: ProtobufMes
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2023,15 +2163,15 @@ extension Temporal.StartChildWorkflowExecutionFailedEventAttributes: ProtobufMes
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.StartChildWorkflowExecutionFailedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(8, self.namespaceID) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.initiatedEventID != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if !self.control.isEmpty { writer.text(5, self.control) }
+        if self.cause.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.cause.rawValue)) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2066,7 +2206,7 @@ extension Temporal.ChildWorkflowExecutionStartedEventAttributes: ProtobufMessage
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2078,13 +2218,13 @@ extension Temporal.ChildWorkflowExecutionStartedEventAttributes: ProtobufMessage
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionStartedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(6, self.namespaceID) }
+        if !self.header.isEmpty { writer.bytes(5, self.header) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.initiatedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2121,7 +2261,7 @@ extension Temporal.ChildWorkflowExecutionCompletedEventAttributes: ProtobufMessa
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2134,14 +2274,14 @@ extension Temporal.ChildWorkflowExecutionCompletedEventAttributes: ProtobufMessa
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionCompletedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.result = writer.bytes(self.result)
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
+        if self.startedEventID != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.initiatedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if !self.result.isEmpty { writer.bytes(1, self.result) }
     }
 }
 
@@ -2180,7 +2320,7 @@ extension Temporal.ChildWorkflowExecutionFailedEventAttributes: ProtobufMessage 
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2194,15 +2334,15 @@ extension Temporal.ChildWorkflowExecutionFailedEventAttributes: ProtobufMessage 
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionFailedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.retry_state = .init(rawValue: .init(truncatingIfNeeded: self.retryState.rawValue))
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(8, self.namespaceID) }
+        if self.retryState.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
+        if self.startedEventID != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.initiatedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if !self.failure.isEmpty { writer.bytes(1, self.failure) }
     }
 }
 
@@ -2239,7 +2379,7 @@ extension Temporal.ChildWorkflowExecutionCanceledEventAttributes: ProtobufMessag
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2252,14 +2392,14 @@ extension Temporal.ChildWorkflowExecutionCanceledEventAttributes: ProtobufMessag
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionCanceledEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
+        if self.startedEventID != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.initiatedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if !self.details.isEmpty { writer.bytes(1, self.details) }
     }
 }
 
@@ -2296,7 +2436,7 @@ extension Temporal.ChildWorkflowExecutionTimedOutEventAttributes: ProtobufMessag
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2309,14 +2449,14 @@ extension Temporal.ChildWorkflowExecutionTimedOutEventAttributes: ProtobufMessag
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionTimedOutEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.retry_state = .init(rawValue: .init(truncatingIfNeeded: self.retryState.rawValue))
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
+        if self.retryState.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
+        if self.startedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.initiatedEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2351,7 +2491,7 @@ extension Temporal.ChildWorkflowExecutionTerminatedEventAttributes: ProtobufMess
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2363,13 +2503,13 @@ extension Temporal.ChildWorkflowExecutionTerminatedEventAttributes: ProtobufMess
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionTerminatedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(6, self.namespaceID) }
+        if self.startedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.initiatedEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2410,7 +2550,7 @@ extension Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes: Prot
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2425,16 +2565,16 @@ extension Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes: Prot
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.SignalExternalWorkflowExecutionInitiatedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.signal_name = writer.text(self.signalName)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.child_workflow_only = self.childWorkflowOnly ? 1 : 0
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(9, self.namespaceID) }
+        if !self.header.isEmpty { writer.bytes(8, self.header) }
+        if self.childWorkflowOnly { writer.varint(7, self.childWorkflowOnly ? 1 : 0) }
+        if !self.control.isEmpty { writer.text(6, self.control) }
+        if !self.input.isEmpty { writer.bytes(5, self.input) }
+        if !self.signalName.isEmpty { writer.text(4, self.signalName) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
     }
 }
 
@@ -2471,7 +2611,7 @@ extension Temporal.SignalExternalWorkflowExecutionFailedEventAttributes: Protobu
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2484,14 +2624,14 @@ extension Temporal.SignalExternalWorkflowExecutionFailedEventAttributes: Protobu
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.SignalExternalWorkflowExecutionFailedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
+        if !self.control.isEmpty { writer.text(6, self.control) }
+        if self.initiatedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(3, self.namespace) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.cause.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.cause.rawValue)) }
     }
 }
 
@@ -2524,7 +2664,7 @@ extension Temporal.ExternalWorkflowExecutionSignaledEventAttributes: ProtobufMes
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2535,12 +2675,12 @@ extension Temporal.ExternalWorkflowExecutionSignaledEventAttributes: ProtobufMes
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ExternalWorkflowExecutionSignaledEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(5, self.namespaceID) }
+        if !self.control.isEmpty { writer.text(4, self.control) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if self.initiatedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
     }
 }
 
@@ -2577,7 +2717,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttribute
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2590,14 +2730,14 @@ extension Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttribute
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.child_workflow_only = self.childWorkflowOnly ? 1 : 0
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        if self.childWorkflowOnly { writer.varint(5, self.childWorkflowOnly ? 1 : 0) }
+        if !self.control.isEmpty { writer.text(4, self.control) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
     }
 }
 
@@ -2634,7 +2774,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionFailedEventAttributes: 
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2647,14 +2787,14 @@ extension Temporal.RequestCancelExternalWorkflowExecutionFailedEventAttributes: 
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.RequestCancelExternalWorkflowExecutionFailedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.control = writer.text(self.control)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
+        if !self.control.isEmpty { writer.text(6, self.control) }
+        if self.initiatedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(3, self.namespace) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.cause.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.cause.rawValue)) }
     }
 }
 
@@ -2685,7 +2825,7 @@ extension Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes: Prot
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2695,11 +2835,11 @@ extension Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes: Prot
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ExternalWorkflowExecutionCancelRequestedEventAttributes.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.initiated_event_id = self.initiatedEventID
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(4, self.namespaceID) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if self.initiatedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.initiatedEventID)) }
     }
 }
 
@@ -2734,7 +2874,7 @@ extension Temporal.WorkflowExecutionOptionsUpdatedEventAttributes: ProtobufMessa
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2746,14 +2886,13 @@ extension Temporal.WorkflowExecutionOptionsUpdatedEventAttributes: ProtobufMessa
             attachedCompletionCallbacks: try FieldReader.list(raw.pointee.n_attached_completion_callbacks, raw.pointee.attached_completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.attached_completion_callbacks") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.attached_request_id = writer.text(self.attachedRequestID)
-        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
-        raw.pointee.unset_versioning_override = self.unsetVersioningOverride ? 1 : 0
-        raw.pointee.identity = writer.text(self.identity)
-        if let value = self.priority { raw.pointee._priority_case.rawValue = 6; raw.pointee.priority = writer.bytes(value) }
-        raw.pointee.n_attached_completion_callbacks = self.attachedCompletionCallbacks.count
-        raw.pointee.attached_completion_callbacks = writer.list(self.attachedCompletionCallbacks) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.priority { writer.bytes(6, value) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        for element in self.attachedCompletionCallbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.attachedRequestID.isEmpty { writer.text(3, self.attachedRequestID) }
+        if self.unsetVersioningOverride { writer.varint(2, self.unsetVersioningOverride ? 1 : 0) }
+        if !self.versioningOverride.isEmpty { writer.bytes(1, self.versioningOverride) }
     }
 }
 
@@ -2798,7 +2937,7 @@ extension Temporal.NexusOperationScheduledEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2815,19 +2954,18 @@ extension Temporal.NexusOperationScheduledEventAttributes: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.n_nexus_header = self.nexusHeader.count
-        raw.pointee.nexus_header = writer.map(self.nexusHeader, FieldWriter.precedes) { (entry, key, value) in temporal__api__history__v1__nexus_operation_scheduled_event_attributes__nexus_header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.endpoint_id = writer.text(self.endpointID)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if !self.endpointID.isEmpty { writer.text(9, self.endpointID) }
+        if !self.requestID.isEmpty { writer.text(8, self.requestID) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if !self.nexusHeader.isEmpty { for (key, element) in FieldWriter.descending(self.nexusHeader) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(4, self.input) }
+        if !self.operation.isEmpty { writer.text(3, self.operation) }
+        if !self.service.isEmpty { writer.text(2, self.service) }
+        if !self.endpoint.isEmpty { writer.text(1, self.endpoint) }
     }
 }
 
@@ -2858,7 +2996,7 @@ extension Temporal.NexusOperationStartedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2868,11 +3006,11 @@ extension Temporal.NexusOperationStartedEventAttributes: ProtobufMessage {
             operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.history.v1.NexusOperationStartedEventAttributes.operation_token"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.operation_token = writer.text(self.operationToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.operationToken.isEmpty { writer.text(5, self.operationToken) }
+        if !self.requestID.isEmpty { writer.text(4, self.requestID) }
+        if !self.operationID.isEmpty { writer.text(3, self.operationID) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -2901,7 +3039,7 @@ extension Temporal.NexusOperationCompletedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2910,10 +3048,10 @@ extension Temporal.NexusOperationCompletedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationCompletedEventAttributes.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.result = writer.bytes(self.result)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.result.isEmpty { writer.bytes(2, self.result) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -2942,7 +3080,7 @@ extension Temporal.NexusOperationFailedEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2951,10 +3089,10 @@ extension Temporal.NexusOperationFailedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationFailedEventAttributes.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.failure.isEmpty { writer.bytes(2, self.failure) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -2983,7 +3121,7 @@ extension Temporal.NexusOperationCanceledEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2992,10 +3130,10 @@ extension Temporal.NexusOperationCanceledEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationCanceledEventAttributes.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.failure.isEmpty { writer.bytes(2, self.failure) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -3024,7 +3162,7 @@ extension Temporal.NexusOperationTimedOutEventAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3033,10 +3171,10 @@ extension Temporal.NexusOperationTimedOutEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationTimedOutEventAttributes.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.failure.isEmpty { writer.bytes(2, self.failure) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -3063,7 +3201,7 @@ extension Temporal.NexusOperationCancelRequestedEventAttributes: ProtobufMessage
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3071,9 +3209,9 @@ extension Temporal.NexusOperationCancelRequestedEventAttributes: ProtobufMessage
             workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -3102,7 +3240,7 @@ extension Temporal.NexusOperationCancelRequestCompletedEventAttributes: Protobuf
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3111,10 +3249,10 @@ extension Temporal.NexusOperationCancelRequestCompletedEventAttributes: Protobuf
             scheduledEventID: raw.pointee.scheduled_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.requested_event_id = self.requestedEventID
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.scheduled_event_id = self.scheduledEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.scheduledEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.requestedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.requestedEventID)) }
     }
 }
 
@@ -3145,7 +3283,7 @@ extension Temporal.NexusOperationCancelRequestFailedEventAttributes: ProtobufMes
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3155,11 +3293,11 @@ extension Temporal.NexusOperationCancelRequestFailedEventAttributes: ProtobufMes
             scheduledEventID: raw.pointee.scheduled_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.requested_event_id = self.requestedEventID
-        raw.pointee.workflow_task_completed_event_id = self.workflowTaskCompletedEventID
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.scheduled_event_id = self.scheduledEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.scheduledEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if !self.failure.isEmpty { writer.bytes(3, self.failure) }
+        if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
+        if self.requestedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.requestedEventID)) }
     }
 }
 
@@ -3186,7 +3324,7 @@ extension Temporal.WorkflowExecutionUpdateAdmittedEventAttributes: ProtobufMessa
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3194,9 +3332,9 @@ extension Temporal.WorkflowExecutionUpdateAdmittedEventAttributes: ProtobufMessa
             origin: Temporal.UpdateAdmittedEventOrigin(rawValue: Int32(truncatingIfNeeded: raw.pointee.origin.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.bytes(self.request)
-        raw.pointee.origin = .init(rawValue: .init(truncatingIfNeeded: self.origin.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.origin.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.origin.rawValue)) }
+        if !self.request.isEmpty { writer.bytes(1, self.request) }
     }
 }
 
@@ -3227,7 +3365,7 @@ extension Temporal.WorkflowExecutionUpdateAcceptedEventAttributes: ProtobufMessa
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3237,11 +3375,11 @@ extension Temporal.WorkflowExecutionUpdateAcceptedEventAttributes: ProtobufMessa
             acceptedRequest: FieldReader.bytes(raw.pointee.accepted_request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.protocol_instance_id = writer.text(self.protocolInstanceID)
-        raw.pointee.accepted_request_message_id = writer.text(self.acceptedRequestMessageID)
-        raw.pointee.accepted_request_sequencing_event_id = self.acceptedRequestSequencingEventID
-        raw.pointee.accepted_request = writer.bytes(self.acceptedRequest)
+    public func write(to writer: inout FieldWriter) {
+        if !self.acceptedRequest.isEmpty { writer.bytes(4, self.acceptedRequest) }
+        if self.acceptedRequestSequencingEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.acceptedRequestSequencingEventID)) }
+        if !self.acceptedRequestMessageID.isEmpty { writer.text(2, self.acceptedRequestMessageID) }
+        if !self.protocolInstanceID.isEmpty { writer.text(1, self.protocolInstanceID) }
     }
 }
 
@@ -3270,7 +3408,7 @@ extension Temporal.WorkflowExecutionUpdateCompletedEventAttributes: ProtobufMess
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3279,9 +3417,9 @@ extension Temporal.WorkflowExecutionUpdateCompletedEventAttributes: ProtobufMess
             acceptedEventID: raw.pointee.accepted_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.meta = writer.message(self.meta)
-        raw.pointee.outcome = writer.bytes(self.outcome)
-        raw.pointee.accepted_event_id = self.acceptedEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.acceptedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.acceptedEventID)) }
+        if !self.outcome.isEmpty { writer.bytes(2, self.outcome) }
+        if let value = self.meta { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }

@@ -43,7 +43,7 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -58,17 +58,16 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
             supportsSchedules: raw.pointee.supports_schedules != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.description = writer.text(self.description)
-        raw.pointee.owner_email = writer.text(self.ownerEmail)
-        raw.pointee.n_data = self.data.count
-        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in temporal__api__namespace__v1__namespace_info__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.id = writer.text(self.id)
-        raw.pointee.capabilities = writer.message(self.capabilities)
-        raw.pointee.limits = writer.message(self.limits)
-        raw.pointee.supports_schedules = self.supportsSchedules ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.supportsSchedules { writer.varint(100, self.supportsSchedules ? 1 : 0) }
+        if let value = self.limits { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.capabilities { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.id.isEmpty { writer.text(6, self.id) }
+        if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(5, since: entry) } }
+        if !self.ownerEmail.isEmpty { writer.text(4, self.ownerEmail) }
+        if !self.description.isEmpty { writer.text(3, self.description) }
+        if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -127,20 +126,20 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             standaloneActivityOperatorCommands: raw.pointee.standalone_activity_operator_commands != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.eager_workflow_start = self.eagerWorkflowStart ? 1 : 0
-        raw.pointee.sync_update = self.syncUpdate ? 1 : 0
-        raw.pointee.async_update = self.asyncUpdate ? 1 : 0
-        raw.pointee.worker_heartbeats = self.workerHeartbeats ? 1 : 0
-        raw.pointee.reported_problems_search_attribute = self.reportedProblemsSearchAttribute ? 1 : 0
-        raw.pointee.workflow_pause = self.workflowPause ? 1 : 0
-        raw.pointee.standalone_activities = self.standaloneActivities ? 1 : 0
-        raw.pointee.worker_poll_complete_on_shutdown = self.workerPollCompleteOnShutdown ? 1 : 0
-        raw.pointee.standalone_nexus_operation = self.standaloneNexusOperation ? 1 : 0
-        raw.pointee.workflow_update_callbacks = self.workflowUpdateCallbacks ? 1 : 0
-        raw.pointee.standalone_activity_start_delay = self.standaloneActivityStartDelay ? 1 : 0
-        raw.pointee.standalone_activity_batch_operations = self.standaloneActivityBatchOperations ? 1 : 0
-        raw.pointee.standalone_activity_operator_commands = self.standaloneActivityOperatorCommands ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.standaloneActivityOperatorCommands { writer.varint(17, self.standaloneActivityOperatorCommands ? 1 : 0) }
+        if self.standaloneActivityBatchOperations { writer.varint(16, self.standaloneActivityBatchOperations ? 1 : 0) }
+        if self.standaloneActivityStartDelay { writer.varint(15, self.standaloneActivityStartDelay ? 1 : 0) }
+        if self.workflowUpdateCallbacks { writer.varint(12, self.workflowUpdateCallbacks ? 1 : 0) }
+        if self.standaloneNexusOperation { writer.varint(11, self.standaloneNexusOperation ? 1 : 0) }
+        if self.workerPollCompleteOnShutdown { writer.varint(8, self.workerPollCompleteOnShutdown ? 1 : 0) }
+        if self.standaloneActivities { writer.varint(7, self.standaloneActivities ? 1 : 0) }
+        if self.workflowPause { writer.varint(6, self.workflowPause ? 1 : 0) }
+        if self.reportedProblemsSearchAttribute { writer.varint(5, self.reportedProblemsSearchAttribute ? 1 : 0) }
+        if self.workerHeartbeats { writer.varint(4, self.workerHeartbeats ? 1 : 0) }
+        if self.asyncUpdate { writer.varint(3, self.asyncUpdate ? 1 : 0) }
+        if self.syncUpdate { writer.varint(2, self.syncUpdate ? 1 : 0) }
+        if self.eagerWorkflowStart { writer.varint(1, self.eagerWorkflowStart ? 1 : 0) }
     }
 }
 
@@ -167,9 +166,9 @@ extension Temporal.NamespaceInfo.Limits: ProtobufMapped {
             memoSizeLimitError: raw.pointee.memo_size_limit_error)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.blob_size_limit_error = self.blobSizeLimitError
-        raw.pointee.memo_size_limit_error = self.memoSizeLimitError
+    public func write(to writer: inout FieldWriter) {
+        if self.memoSizeLimitError != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.memoSizeLimitError)) }
+        if self.blobSizeLimitError != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.blobSizeLimitError)) }
     }
 }
 
@@ -200,7 +199,7 @@ extension Temporal.NamespaceConfig: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -210,12 +209,11 @@ extension Temporal.NamespaceConfig: ProtobufMessage {
             visibilityArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.visibility_archival_state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_execution_retention_ttl = writer.message(self.workflowExecutionRetentionTtl)
-        raw.pointee.bad_binaries = writer.bytes(self.badBinaries)
-        raw.pointee._bad_binaries_case.rawValue = 2
-        raw.pointee.history_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.historyArchivalState.rawValue))
-        raw.pointee.visibility_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.visibilityArchivalState.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.visibilityArchivalState.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.visibilityArchivalState.rawValue)) }
+        if self.historyArchivalState.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.historyArchivalState.rawValue)) }
+        writer.bytes(2, self.badBinaries)
+        if let value = self.workflowExecutionRetentionTtl { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -246,7 +244,7 @@ extension Temporal.UpdateNamespaceInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -256,11 +254,10 @@ extension Temporal.UpdateNamespaceInfo: ProtobufMessage {
             state: Temporal.NamespaceState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.description = writer.text(self.description)
-        raw.pointee.owner_email = writer.text(self.ownerEmail)
-        raw.pointee.n_data = self.data.count
-        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in temporal__api__namespace__v1__update_namespace_info__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.state.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
+        if !self.ownerEmail.isEmpty { writer.text(2, self.ownerEmail) }
+        if !self.description.isEmpty { writer.text(1, self.description) }
     }
 }

@@ -36,7 +36,7 @@ extension Temporal.NexusFailure: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -47,13 +47,12 @@ extension Temporal.NexusFailure: ProtobufMessage {
             cause: FieldReader.bytes(raw.pointee.cause))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.message = writer.text(self.message)
-        raw.pointee.stack_trace = writer.text(self.stackTrace)
-        raw.pointee.n_metadata = self.metadata.count
-        raw.pointee.metadata = writer.map(self.metadata, FieldWriter.precedes) { (entry, key, value) in temporal__api__nexus__v1__failure__metadata_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.cause = writer.bytes(self.cause)
+    public func write(to writer: inout FieldWriter) {
+        if !self.cause.isEmpty { writer.bytes(5, self.cause) }
+        if !self.stackTrace.isEmpty { writer.text(4, self.stackTrace) }
+        if !self.details.isEmpty { writer.bytes(3, self.details) }
+        if !self.metadata.isEmpty { for (key, element) in FieldWriter.descending(self.metadata) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
+        if !self.message.isEmpty { writer.text(1, self.message) }
     }
 }
 
@@ -82,7 +81,7 @@ extension Temporal.HandlerError: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -91,10 +90,10 @@ extension Temporal.HandlerError: ProtobufMessage {
             retryBehavior: Temporal.NexusHandlerErrorRetryBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_behavior.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.error_type = writer.text(self.errorType)
-        raw.pointee.failure = writer.message(self.failure)
-        raw.pointee.retry_behavior = .init(rawValue: .init(truncatingIfNeeded: self.retryBehavior.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.retryBehavior.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.retryBehavior.rawValue)) }
+        if let value = self.failure { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.errorType.isEmpty { writer.text(1, self.errorType) }
     }
 }
 
@@ -121,7 +120,7 @@ extension Temporal.UnsuccessfulOperationError: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -129,9 +128,9 @@ extension Temporal.UnsuccessfulOperationError: ProtobufMessage {
             failure: try FieldReader.message(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.operation_state = writer.text(self.operationState)
-        raw.pointee.failure = writer.message(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.failure { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.operationState.isEmpty { writer.text(1, self.operationState) }
     }
 }
 
@@ -158,7 +157,7 @@ extension Temporal.NexusLink: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -166,9 +165,9 @@ extension Temporal.NexusLink: ProtobufMessage {
             type: try FieldReader.text(raw.pointee.type, "temporal.api.nexus.v1.Link.type"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.url = writer.text(self.url)
-        raw.pointee.type = writer.text(self.type)
+    public func write(to writer: inout FieldWriter) {
+        if !self.type.isEmpty { writer.text(2, self.type) }
+        if !self.url.isEmpty { writer.text(1, self.url) }
     }
 }
 
@@ -205,7 +204,7 @@ extension Temporal.StartOperationRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -218,16 +217,14 @@ extension Temporal.StartOperationRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.nexus.v1.StartOperationRequest.links") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.callback = writer.text(self.callback)
-        raw.pointee.payload = writer.bytes(self.payload)
-        raw.pointee.n_callback_header = self.callbackHeader.count
-        raw.pointee.callback_header = writer.map(self.callbackHeader, FieldWriter.precedes) { (entry, key, value) in temporal__api__nexus__v1__start_operation_request__callback_header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.callbackHeader.isEmpty { for (key, element) in FieldWriter.descending(self.callbackHeader) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
+        if !self.payload.isEmpty { writer.bytes(5, self.payload) }
+        if !self.callback.isEmpty { writer.text(4, self.callback) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.operation.isEmpty { writer.text(2, self.operation) }
+        if !self.service.isEmpty { writer.text(1, self.service) }
     }
 }
 
@@ -258,7 +255,7 @@ extension Temporal.CancelOperationRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -268,11 +265,11 @@ extension Temporal.CancelOperationRequest: ProtobufMessage {
             operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.nexus.v1.CancelOperationRequest.operation_token"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.operation_token = writer.text(self.operationToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.operationToken.isEmpty { writer.text(4, self.operationToken) }
+        if !self.operationID.isEmpty { writer.text(3, self.operationID) }
+        if !self.operation.isEmpty { writer.text(2, self.operation) }
+        if !self.service.isEmpty { writer.text(1, self.service) }
     }
 }
 
@@ -312,7 +309,7 @@ extension Temporal.NexusRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -323,13 +320,16 @@ extension Temporal.NexusRequest: ProtobufMessage {
             variant: try Variant.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_header = self.header.count
-        raw.pointee.header = writer.map(self.header, FieldWriter.precedes) { (entry, key, value) in temporal__api__nexus__v1__request__header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.scheduled_time = writer.message(self.scheduledTime)
-        raw.pointee.capabilities = writer.message(self.capabilities)
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        self.variant?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.capabilities { do { let mark = writer.count; value.write(to: &writer); writer.header(100, since: mark) } }
+        if !self.endpoint.isEmpty { writer.text(10, self.endpoint) }
+        switch self.variant {
+        case .cancelOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
+        case .startOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        default: break
+        }
+        if let value = self.scheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.header.isEmpty { for (key, element) in FieldWriter.descending(self.header) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -339,17 +339,6 @@ extension Temporal.NexusRequest.Variant {
         case 3: .startOperation(try FieldReader.present(raw.pointee.start_operation, "temporal.api.nexus.v1.Request.start_operation"))
         case 4: .cancelOperation(try FieldReader.present(raw.pointee.cancel_operation, "temporal.api.nexus.v1.Request.cancel_operation"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.NexusRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .startOperation(let value):
-            raw.pointee.variant_case.rawValue = 3
-            raw.pointee.start_operation = writer.present(value)
-        case .cancelOperation(let value):
-            raw.pointee.variant_case.rawValue = 4
-            raw.pointee.cancel_operation = writer.present(value)
         }
     }
 }
@@ -373,8 +362,8 @@ extension Temporal.NexusRequest.Capabilities: ProtobufMapped {
             temporalFailureResponses: raw.pointee.temporal_failure_responses != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.temporal_failure_responses = self.temporalFailureResponses ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.temporalFailureResponses { writer.varint(1, self.temporalFailureResponses ? 1 : 0) }
     }
 }
 
@@ -408,15 +397,21 @@ extension Temporal.StartOperationResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             variant: try Variant.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.variant?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.variant {
+        case .failure(let value)?: writer.bytes(4, value)
+        case .operationError(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        case .asyncSuccess(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .syncSuccess(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -428,23 +423,6 @@ extension Temporal.StartOperationResponse.Variant {
         case 3: .operationError(try FieldReader.present(raw.pointee.operation_error, "temporal.api.nexus.v1.StartOperationResponse.operation_error"))
         case 4: .failure(FieldReader.bytes(raw.pointee.failure))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.StartOperationResponse.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .syncSuccess(let value):
-            raw.pointee.variant_case.rawValue = 1
-            raw.pointee.sync_success = writer.present(value)
-        case .asyncSuccess(let value):
-            raw.pointee.variant_case.rawValue = 2
-            raw.pointee.async_success = writer.present(value)
-        case .operationError(let value):
-            raw.pointee.variant_case.rawValue = 3
-            raw.pointee.operation_error = writer.present(value)
-        case .failure(let value):
-            raw.pointee.variant_case.rawValue = 4
-            raw.pointee.failure = writer.bytes(value)
         }
     }
 }
@@ -471,10 +449,9 @@ extension Temporal.StartOperationResponse.Sync: ProtobufMapped {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.nexus.v1.StartOperationResponse.Sync.links") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.payload = writer.bytes(self.payload)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.payload.isEmpty { writer.bytes(1, self.payload) }
     }
 }
 
@@ -503,11 +480,10 @@ extension Temporal.StartOperationResponse.Async: ProtobufMapped {
             operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.nexus.v1.StartOperationResponse.Async.operation_token"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.present(element) }
-        raw.pointee.operation_token = writer.text(self.operationToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.operationToken.isEmpty { writer.text(3, self.operationToken) }
+        for element in self.links.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.operationID.isEmpty { writer.text(1, self.operationID) }
     }
 }
 
@@ -529,13 +505,13 @@ extension Temporal.CancelOperationResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -567,15 +543,19 @@ extension Temporal.NexusResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             variant: try Variant.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.variant?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.variant {
+        case .cancelOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .startOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -585,17 +565,6 @@ extension Temporal.NexusResponse.Variant {
         case 1: .startOperation(try FieldReader.present(raw.pointee.start_operation, "temporal.api.nexus.v1.Response.start_operation"))
         case 2: .cancelOperation(try FieldReader.present(raw.pointee.cancel_operation, "temporal.api.nexus.v1.Response.cancel_operation"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.NexusResponse.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .startOperation(let value):
-            raw.pointee.variant_case.rawValue = 1
-            raw.pointee.start_operation = writer.present(value)
-        case .cancelOperation(let value):
-            raw.pointee.variant_case.rawValue = 2
-            raw.pointee.cancel_operation = writer.present(value)
         }
     }
 }
@@ -631,7 +600,7 @@ extension Temporal.Endpoint: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -643,13 +612,13 @@ extension Temporal.Endpoint: ProtobufMessage {
             urlPrefix: try FieldReader.text(raw.pointee.url_prefix, "temporal.api.nexus.v1.Endpoint.url_prefix"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.version = self.version
-        raw.pointee.id = writer.text(self.id)
-        raw.pointee.spec = writer.message(self.spec)
-        raw.pointee.created_time = writer.message(self.createdTime)
-        raw.pointee.last_modified_time = writer.message(self.lastModifiedTime)
-        raw.pointee.url_prefix = writer.text(self.urlPrefix)
+    public func write(to writer: inout FieldWriter) {
+        if !self.urlPrefix.isEmpty { writer.text(6, self.urlPrefix) }
+        if let value = self.lastModifiedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.createdTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.spec { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.id.isEmpty { writer.text(2, self.id) }
+        if self.version != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.version)) }
     }
 }
 
@@ -678,7 +647,7 @@ extension Temporal.EndpointSpec: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -687,10 +656,10 @@ extension Temporal.EndpointSpec: ProtobufMessage {
             target: try FieldReader.message(raw.pointee.target))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.description = writer.bytes(self.description)
-        raw.pointee.target = writer.message(self.target)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.target { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.description.isEmpty { writer.bytes(2, self.description) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -722,15 +691,19 @@ extension Temporal.EndpointTarget: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             variant: try Variant.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.variant?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.variant {
+        case .external(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .worker(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -740,17 +713,6 @@ extension Temporal.EndpointTarget.Variant {
         case 1: .worker(try FieldReader.present(raw.pointee.worker, "temporal.api.nexus.v1.EndpointTarget.worker"))
         case 2: .external(try FieldReader.present(raw.pointee.external, "temporal.api.nexus.v1.EndpointTarget.external"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.EndpointTarget.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .worker(let value):
-            raw.pointee.variant_case.rawValue = 1
-            raw.pointee.worker = writer.present(value)
-        case .external(let value):
-            raw.pointee.variant_case.rawValue = 2
-            raw.pointee.external = writer.present(value)
         }
     }
 }
@@ -777,9 +739,9 @@ extension Temporal.EndpointTarget.Worker: ProtobufMapped {
             taskQueue: try FieldReader.text(raw.pointee.task_queue, "temporal.api.nexus.v1.EndpointTarget.Worker.task_queue"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
+    public func write(to writer: inout FieldWriter) {
+        if !self.taskQueue.isEmpty { writer.text(2, self.taskQueue) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -802,8 +764,8 @@ extension Temporal.EndpointTarget.External: ProtobufMapped {
             url: try FieldReader.text(raw.pointee.url, "temporal.api.nexus.v1.EndpointTarget.External.url"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.url = writer.text(self.url)
+    public func write(to writer: inout FieldWriter) {
+        if !self.url.isEmpty { writer.text(1, self.url) }
     }
 }
 
@@ -832,7 +794,7 @@ extension Temporal.PropagatedSerializationContext: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -841,10 +803,10 @@ extension Temporal.PropagatedSerializationContext: ProtobufMessage {
             operation: try FieldReader.text(raw.pointee.operation, "temporal.api.nexus.v1.PropagatedSerializationContext.operation"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
+    public func write(to writer: inout FieldWriter) {
+        if !self.operation.isEmpty { writer.text(3, self.operation) }
+        if !self.service.isEmpty { writer.text(2, self.service) }
+        if !self.endpoint.isEmpty { writer.text(1, self.endpoint) }
     }
 }
 
@@ -881,7 +843,7 @@ extension Temporal.NexusOperationExecutionCancellationInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -894,14 +856,14 @@ extension Temporal.NexusOperationExecutionCancellationInfo: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.nexus.v1.NexusOperationExecutionCancellationInfo.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.requested_time = writer.message(self.requestedTime)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.attempt = self.attempt
-        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
-        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
-        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(8, self.reason) }
+        if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.lastAttemptFailure.isEmpty { writer.bytes(5, self.lastAttemptFailure) }
+        if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if let value = self.requestedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -978,7 +940,7 @@ extension Temporal.NexusOperationExecutionInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1011,36 +973,34 @@ extension Temporal.NexusOperationExecutionInfo: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.nexus.v1.NexusOperationExecutionInfo.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.attempt = self.attempt
-        raw.pointee.schedule_time = writer.message(self.scheduleTime)
-        raw.pointee.expiration_time = writer.message(self.expirationTime)
-        raw.pointee.close_time = writer.message(self.closeTime)
-        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
-        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
-        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
-        raw.pointee.execution_duration = writer.message(self.executionDuration)
-        raw.pointee.cancellation_info = writer.message(self.cancellationInfo)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.operation_token = writer.text(self.operationToken)
-        raw.pointee.state_transition_count = self.stateTransitionCount
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.n_nexus_header = self.nexusHeader.count
-        raw.pointee.nexus_header = writer.map(self.nexusHeader, FieldWriter.precedes) { (entry, key, value) in temporal__api__nexus__v1__nexus_operation_execution_info__nexus_header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(28, self.identity) }
+        for element in self.links.reversed() { writer.bytes(27, element) }
+        if !self.userMetadata.isEmpty { writer.bytes(26, self.userMetadata) }
+        if !self.nexusHeader.isEmpty { for (key, element) in FieldWriter.descending(self.nexusHeader) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(25, since: entry) } }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(24, since: mark) } }
+        if self.stateTransitionCount != 0 { writer.varint(23, UInt64(truncatingIfNeeded: self.stateTransitionCount)) }
+        if !self.operationToken.isEmpty { writer.text(22, self.operationToken) }
+        if !self.requestID.isEmpty { writer.text(21, self.requestID) }
+        if let value = self.cancellationInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) } }
+        if let value = self.executionDuration { do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) } }
+        if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if !self.lastAttemptFailure.isEmpty { writer.bytes(16, self.lastAttemptFailure) }
+        if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
+        if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
+        if let value = self.expirationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
+        if let value = self.scheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if self.attempt != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.attempt)) }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if self.state.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if self.status.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if !self.operation.isEmpty { writer.text(5, self.operation) }
+        if !self.service.isEmpty { writer.text(4, self.service) }
+        if !self.endpoint.isEmpty { writer.text(3, self.endpoint) }
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.operationID.isEmpty { writer.text(1, self.operationID) }
     }
 }
 
@@ -1085,7 +1045,7 @@ extension Temporal.NexusOperationExecutionListInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1102,17 +1062,17 @@ extension Temporal.NexusOperationExecutionListInfo: ProtobufMessage {
             executionDuration: try FieldReader.message(raw.pointee.execution_duration))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.schedule_time = writer.message(self.scheduleTime)
-        raw.pointee.close_time = writer.message(self.closeTime)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.state_transition_count = self.stateTransitionCount
-        raw.pointee.execution_duration = writer.message(self.executionDuration)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.executionDuration { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if self.stateTransitionCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.stateTransitionCount)) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.scheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.operation.isEmpty { writer.text(5, self.operation) }
+        if !self.service.isEmpty { writer.text(4, self.service) }
+        if !self.endpoint.isEmpty { writer.text(3, self.endpoint) }
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.operationID.isEmpty { writer.text(1, self.operationID) }
     }
 }

@@ -59,7 +59,7 @@ extension Temporal.StartNexusOperationExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -82,26 +82,24 @@ extension Temporal.StartNexusOperationExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.id_reuse_policy = .init(rawValue: .init(truncatingIfNeeded: self.idReusePolicy.rawValue))
-        raw.pointee.id_conflict_policy = .init(rawValue: .init(truncatingIfNeeded: self.idConflictPolicy.rawValue))
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.n_nexus_header = self.nexusHeader.count
-        raw.pointee.nexus_header = writer.map(self.nexusHeader, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__start_nexus_operation_execution_request__nexus_header_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { writer.bytes(19, element) }
+        if !self.userMetadata.isEmpty { writer.bytes(16, self.userMetadata) }
+        if !self.nexusHeader.isEmpty { for (key, element) in FieldWriter.descending(self.nexusHeader) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(15, since: entry) } }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
+        if self.idConflictPolicy.rawValue != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.idConflictPolicy.rawValue)) }
+        if self.idReusePolicy.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.idReusePolicy.rawValue)) }
+        if !self.input.isEmpty { writer.bytes(11, self.input) }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if !self.operation.isEmpty { writer.text(7, self.operation) }
+        if !self.service.isEmpty { writer.text(6, self.service) }
+        if !self.endpoint.isEmpty { writer.text(5, self.endpoint) }
+        if !self.operationID.isEmpty { writer.text(4, self.operationID) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -128,7 +126,7 @@ extension Temporal.StartNexusOperationExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -136,9 +134,9 @@ extension Temporal.StartNexusOperationExecutionResponse: ProtobufMessage {
             started: raw.pointee.started != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.started = self.started ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.started { writer.varint(2, self.started ? 1 : 0) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -173,7 +171,7 @@ extension Temporal.DescribeNexusOperationExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -185,13 +183,13 @@ extension Temporal.DescribeNexusOperationExecutionRequest: ProtobufMessage {
             longPollToken: FieldReader.bytes(raw.pointee.long_poll_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.include_input = self.includeInput ? 1 : 0
-        raw.pointee.include_outcome = self.includeOutcome ? 1 : 0
-        raw.pointee.long_poll_token = writer.bytes(self.longPollToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.longPollToken.isEmpty { writer.bytes(6, self.longPollToken) }
+        if self.includeOutcome { writer.varint(5, self.includeOutcome ? 1 : 0) }
+        if self.includeInput { writer.varint(4, self.includeInput ? 1 : 0) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.operationID.isEmpty { writer.text(2, self.operationID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -231,7 +229,7 @@ extension Temporal.DescribeNexusOperationExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -242,12 +240,16 @@ extension Temporal.DescribeNexusOperationExecutionResponse: ProtobufMessage {
             longPollToken: FieldReader.bytes(raw.pointee.long_poll_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.info = writer.message(self.info)
-        raw.pointee.input = writer.bytes(self.input)
-        self.outcome?.store(in: raw, writer)
-        raw.pointee.long_poll_token = writer.bytes(self.longPollToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.longPollToken.isEmpty { writer.bytes(6, self.longPollToken) }
+        switch self.outcome {
+        case .failure(let value)?: writer.bytes(5, value)
+        case .result(let value)?: writer.bytes(4, value)
+        default: break
+        }
+        if !self.input.isEmpty { writer.bytes(3, self.input) }
+        if let value = self.info { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -257,17 +259,6 @@ extension Temporal.DescribeNexusOperationExecutionResponse.Outcome {
         case 4: .result(FieldReader.bytes(raw.pointee.result))
         case 5: .failure(FieldReader.bytes(raw.pointee.failure))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.DescribeNexusOperationExecutionResponse.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .result(let value):
-            raw.pointee.outcome_case.rawValue = 4
-            raw.pointee.result = writer.bytes(value)
-        case .failure(let value):
-            raw.pointee.outcome_case.rawValue = 5
-            raw.pointee.failure = writer.bytes(value)
         }
     }
 }
@@ -299,7 +290,7 @@ extension Temporal.PollNexusOperationExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -309,11 +300,11 @@ extension Temporal.PollNexusOperationExecutionRequest: ProtobufMessage {
             waitStage: Temporal.NexusOperationWaitStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.wait_stage.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.wait_stage = .init(rawValue: .init(truncatingIfNeeded: self.waitStage.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.waitStage.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.waitStage.rawValue)) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.operationID.isEmpty { writer.text(2, self.operationID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -353,7 +344,7 @@ extension Temporal.PollNexusOperationExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -364,12 +355,16 @@ extension Temporal.PollNexusOperationExecutionResponse: ProtobufMessage {
             propagatedNexusSerializationContext: try FieldReader.message(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.wait_stage = .init(rawValue: .init(truncatingIfNeeded: self.waitStage.rawValue))
-        raw.pointee.operation_token = writer.text(self.operationToken)
-        self.outcome?.store(in: raw, writer)
-        raw.pointee.propagated_nexus_serialization_context = writer.message(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.propagatedNexusSerializationContext { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        switch self.outcome {
+        case .failure(let value)?: writer.bytes(5, value)
+        case .result(let value)?: writer.bytes(4, value)
+        default: break
+        }
+        if !self.operationToken.isEmpty { writer.text(3, self.operationToken) }
+        if self.waitStage.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.waitStage.rawValue)) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -379,17 +374,6 @@ extension Temporal.PollNexusOperationExecutionResponse.Outcome {
         case 4: .result(FieldReader.bytes(raw.pointee.result))
         case 5: .failure(FieldReader.bytes(raw.pointee.failure))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.PollNexusOperationExecutionResponse.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .result(let value):
-            raw.pointee.outcome_case.rawValue = 4
-            raw.pointee.result = writer.bytes(value)
-        case .failure(let value):
-            raw.pointee.outcome_case.rawValue = 5
-            raw.pointee.failure = writer.bytes(value)
         }
     }
 }
@@ -421,7 +405,7 @@ extension Temporal.ListNexusOperationExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -431,11 +415,11 @@ extension Temporal.ListNexusOperationExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListNexusOperationExecutionsRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(4, self.query) }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -462,7 +446,7 @@ extension Temporal.ListNexusOperationExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -470,10 +454,9 @@ extension Temporal.ListNexusOperationExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_operations = self.operations.count
-        raw.pointee.operations = writer.list(self.operations) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.operations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -500,7 +483,7 @@ extension Temporal.CountNexusOperationExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -508,9 +491,9 @@ extension Temporal.CountNexusOperationExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountNexusOperationExecutionsRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -537,7 +520,7 @@ extension Temporal.CountNexusOperationExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -545,10 +528,9 @@ extension Temporal.CountNexusOperationExecutionsResponse: ProtobufMessage {
             groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.CountNexusOperationExecutionsResponse.groups") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.count = self.count
-        raw.pointee.n_groups = self.groups.count
-        raw.pointee.groups = writer.list(self.groups) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }
 }
 
@@ -574,10 +556,9 @@ extension Temporal.CountNexusOperationExecutionsResponse.AggregationGroup: Proto
             count: raw.pointee.count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_group_values = self.groupValues.count
-        raw.pointee.group_values = writer.list(self.groupValues) { element in writer.present(element) }
-        raw.pointee.count = self.count
+    public func write(to writer: inout FieldWriter) {
+        if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
+        for element in self.groupValues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -610,7 +591,7 @@ extension Temporal.RequestCancelNexusOperationExecutionRequest: ProtobufMessage 
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -621,12 +602,12 @@ extension Temporal.RequestCancelNexusOperationExecutionRequest: ProtobufMessage 
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.RequestCancelNexusOperationExecutionRequest.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.operationID.isEmpty { writer.text(2, self.operationID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -648,13 +629,13 @@ extension Temporal.RequestCancelNexusOperationExecutionResponse: ProtobufMessage
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -689,7 +670,7 @@ extension Temporal.TerminateNexusOperationExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -701,13 +682,13 @@ extension Temporal.TerminateNexusOperationExecutionRequest: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.TerminateNexusOperationExecutionRequest.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.operationID.isEmpty { writer.text(2, self.operationID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -729,13 +710,13 @@ extension Temporal.TerminateNexusOperationExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -764,7 +745,7 @@ extension Temporal.DeleteNexusOperationExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -773,10 +754,10 @@ extension Temporal.DeleteNexusOperationExecutionRequest: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.DeleteNexusOperationExecutionRequest.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.operationID.isEmpty { writer.text(2, self.operationID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -798,12 +779,12 @@ extension Temporal.DeleteNexusOperationExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }

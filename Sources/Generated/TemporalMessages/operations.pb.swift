@@ -78,12 +78,12 @@ extension ExecutionCommand.PutEndpoint: ProtobufMapped {
             keyHigh: raw.pointee.key_high)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.id = writer.text(self.id)
-        raw.pointee.version = self.version
-        raw.pointee.spec = writer.present(self.spec)
-        raw.pointee.key_low = self.keyLow
-        raw.pointee.key_high = self.keyHigh
+    public func write(to writer: inout FieldWriter) {
+        if self.keyHigh != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.keyHigh)) }
+        if self.keyLow != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.keyLow)) }
+        do { let mark = writer.count; self.spec.write(to: &writer); writer.header(3, since: mark) }
+        if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.id.isEmpty { writer.text(1, self.id) }
     }
 }
 
@@ -109,9 +109,9 @@ extension ExecutionCommand.DeleteEndpoint: ProtobufMapped {
             version: raw.pointee.version)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.id = writer.text(self.id)
-        raw.pointee.version = self.version
+    public func write(to writer: inout FieldWriter) {
+        if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.id.isEmpty { writer.text(1, self.id) }
     }
 }
 
@@ -152,13 +152,13 @@ extension ExecutionCommand.EndNexusAttempt: ProtobufMapped {
             callbackNumber: raw.pointee.callback_number)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.attempt = self.attempt
-        raw.pointee.is_cancellation = self.isCancellation ? 1 : 0
-        raw.pointee.outcome = writer.present(self.outcome)
-        raw.pointee.callback_number = self.callbackNumber
+    public func write(to writer: inout FieldWriter) {
+        if self.callbackNumber != 0 { writer.varint(90, UInt64(truncatingIfNeeded: self.callbackNumber)) }
+        do { let mark = writer.count; self.outcome.write(to: &writer); writer.header(5, since: mark) }
+        if self.isCancellation { writer.varint(4, self.isCancellation ? 1 : 0) }
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.scheduledEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
     }
 }
 
@@ -185,9 +185,9 @@ extension ExecutionCommand.CompleteOperation: ProtobufMapped {
             outcome: try FieldReader.messageOrBlank(raw.pointee.outcome))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.token = writer.text(self.token)
-        raw.pointee.outcome = writer.present(self.outcome)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.outcome.write(to: &writer); writer.header(2, since: mark) }
+        if !self.token.isEmpty { writer.text(1, self.token) }
     }
 }
 
@@ -223,7 +223,7 @@ extension NexusOutcome: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -234,13 +234,12 @@ extension NexusOutcome: ProtobufMessage {
             startedMilliseconds: raw.pointee.started_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.kind = .init(rawValue: .init(truncatingIfNeeded: self.kind.rawValue))
-        raw.pointee.content = writer.bytes(self.content)
-        raw.pointee.token = writer.text(self.token)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        raw.pointee.started_milliseconds = self.startedMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.startedMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        for element in self.links.reversed() { writer.bytes(4, element) }
+        if !self.token.isEmpty { writer.text(3, self.token) }
+        if !self.content.isEmpty { writer.bytes(2, self.content) }
+        if self.kind.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
     }
 }
 
@@ -274,7 +273,7 @@ extension NexusAttempts: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -285,12 +284,12 @@ extension NexusAttempts: ProtobufMessage {
             lastFailure: FieldReader.bytes(raw.pointee.last_failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.ended_count = self.endedCount
-        raw.pointee.due_milliseconds = self.dueMilliseconds
-        raw.pointee.is_backing_off = self.isBackingOff ? 1 : 0
-        raw.pointee.ended_milliseconds = self.endedMilliseconds
-        raw.pointee.last_failure = writer.bytes(self.lastFailure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.lastFailure.isEmpty { writer.bytes(5, self.lastFailure) }
+        if self.endedMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.endedMilliseconds)) }
+        if self.isBackingOff { writer.varint(3, self.isBackingOff ? 1 : 0) }
+        if self.dueMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
+        if self.endedCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.endedCount)) }
     }
 }
 
@@ -327,7 +326,7 @@ extension PendingOperation: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -340,14 +339,14 @@ extension PendingOperation: ProtobufMessage {
             cancellation: try FieldReader.message(raw.pointee.cancellation))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.scheduled = writer.present(self.scheduled)
-        raw.pointee.scheduled_milliseconds = self.scheduledMilliseconds
-        raw.pointee.started_milliseconds = self.startedMilliseconds
-        raw.pointee.token = writer.text(self.token)
-        raw.pointee.attempts = writer.present(self.attempts)
-        raw.pointee.cancellation = writer.message(self.cancellation)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.cancellation { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        do { let mark = writer.count; self.attempts.write(to: &writer); writer.header(6, since: mark) }
+        if !self.token.isEmpty { writer.text(5, self.token) }
+        if self.startedMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        if self.scheduledMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.scheduledMilliseconds)) }
+        do { let mark = writer.count; self.scheduled.write(to: &writer); writer.header(2, since: mark) }
+        if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
 }
 
@@ -378,7 +377,7 @@ extension OperationCancellation: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -388,11 +387,11 @@ extension OperationCancellation: ProtobufMessage {
             attempts: try FieldReader.messageOrBlank(raw.pointee.attempts))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.requested_event_id = self.requestedEventID
-        raw.pointee.completed_event_id = self.completedEventID
-        raw.pointee.requested_milliseconds = self.requestedMilliseconds
-        raw.pointee.attempts = writer.present(self.attempts)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.attempts.write(to: &writer); writer.header(4, since: mark) }
+        if self.requestedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.requestedMilliseconds)) }
+        if self.completedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.completedEventID)) }
+        if self.requestedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.requestedEventID)) }
     }
 }
 
@@ -425,7 +424,7 @@ extension OperationReference: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -435,11 +434,11 @@ extension OperationReference: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.OperationReference.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = self.namespace
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run = self.run.rawValue
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(4, self.requestID) }
+        if self.run.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if self.namespace != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespace)) }
     }
 }
 
@@ -486,7 +485,7 @@ extension PendingCallback: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -502,17 +501,17 @@ extension PendingCallback: ProtobufMessage {
             outcomeEventID: raw.pointee.outcome_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.callback = writer.present(self.callback)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.registered_milliseconds = self.registeredMilliseconds
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.attempts = writer.present(self.attempts)
-        raw.pointee.caller = writer.message(self.caller)
-        raw.pointee.is_attached = self.isAttached ? 1 : 0
-        raw.pointee.byte_count = self.byteCount
-        raw.pointee.update_id = writer.text(self.updateID)
-        raw.pointee.outcome_event_id = self.outcomeEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.outcomeEventID != 0 { writer.varint(96, UInt64(truncatingIfNeeded: self.outcomeEventID)) }
+        if !self.updateID.isEmpty { writer.text(95, self.updateID) }
+        if self.byteCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.byteCount)) }
+        if self.isAttached { writer.varint(7, self.isAttached ? 1 : 0) }
+        if let value = self.caller { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        do { let mark = writer.count; self.attempts.write(to: &writer); writer.header(5, since: mark) }
+        if self.state.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if self.registeredMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.registeredMilliseconds)) }
+        if !self.requestID.isEmpty { writer.text(2, self.requestID) }
+        do { let mark = writer.count; self.callback.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -542,7 +541,7 @@ extension OperationCompletion: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -551,9 +550,9 @@ extension OperationCompletion: ProtobufMessage {
             outcome: try FieldReader.message(raw.pointee.outcome))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.callback_place = self.callbackPlace
-        raw.pointee.caller = writer.present(self.caller)
-        raw.pointee.outcome = writer.message(self.outcome)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        do { let mark = writer.count; self.caller.write(to: &writer); writer.header(2, since: mark) }
+        if self.callbackPlace != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.callbackPlace)) }
     }
 }

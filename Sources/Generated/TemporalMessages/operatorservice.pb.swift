@@ -27,15 +27,15 @@ extension Temporal.ListSearchAttributesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.operatorservice.v1.ListSearchAttributesRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -64,7 +64,7 @@ extension Temporal.ListSearchAttributesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -73,13 +73,10 @@ extension Temporal.ListSearchAttributesResponse: ProtobufMessage {
             storageSchema: try FieldReader.map(raw.pointee.n_storage_schema, raw.pointee.storage_schema) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.operatorservice.v1.ListSearchAttributesResponse.storage_schema"), try FieldReader.text(entry.pointee.value, "temporal.api.operatorservice.v1.ListSearchAttributesResponse.storage_schema")) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_custom_attributes = self.customAttributes.count
-        raw.pointee.custom_attributes = writer.map(self.customAttributes, FieldWriter.precedes) { (entry, key, value) in temporal__api__operatorservice__v1__list_search_attributes_response__custom_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
-        raw.pointee.n_system_attributes = self.systemAttributes.count
-        raw.pointee.system_attributes = writer.map(self.systemAttributes, FieldWriter.precedes) { (entry, key, value) in temporal__api__operatorservice__v1__list_search_attributes_response__system_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
-        raw.pointee.n_storage_schema = self.storageSchema.count
-        raw.pointee.storage_schema = writer.map(self.storageSchema, FieldWriter.precedes) { (entry, key, value) in temporal__api__operatorservice__v1__list_search_attributes_response__storage_schema_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.storageSchema.isEmpty { for (key, element) in FieldWriter.descending(self.storageSchema) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
+        if !self.systemAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.systemAttributes) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
+        if !self.customAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.customAttributes) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -106,7 +103,7 @@ extension Temporal.AddSearchAttributesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -114,10 +111,9 @@ extension Temporal.AddSearchAttributesRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.operatorservice.v1.AddSearchAttributesRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_search_attributes = self.searchAttributes.count
-        raw.pointee.search_attributes = writer.map(self.searchAttributes, FieldWriter.precedes) { (entry, key, value) in temporal__api__operatorservice__v1__add_search_attributes_request__search_attributes_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -139,13 +135,13 @@ extension Temporal.AddSearchAttributesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -172,7 +168,7 @@ extension Temporal.RemoveSearchAttributesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -180,10 +176,9 @@ extension Temporal.RemoveSearchAttributesRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.operatorservice.v1.RemoveSearchAttributesRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_search_attributes = self.searchAttributes.count
-        raw.pointee.search_attributes = writer.list(self.searchAttributes) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(2, self.namespace) }
+        for element in self.searchAttributes.reversed() { writer.text(1, element) }
     }
 }
 
@@ -205,13 +200,13 @@ extension Temporal.RemoveSearchAttributesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -238,7 +233,7 @@ extension Temporal.DeleteNamespaceRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -246,9 +241,9 @@ extension Temporal.DeleteNamespaceRequest: ProtobufMessage {
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.operatorservice.v1.DeleteNamespaceRequest.namespace_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.namespace_id = writer.text(self.namespaceID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaceID.isEmpty { writer.text(2, self.namespaceID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -273,15 +268,15 @@ extension Temporal.DeleteNamespaceResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             deletedNamespace: try FieldReader.text(raw.pointee.deleted_namespace, "temporal.api.operatorservice.v1.DeleteNamespaceResponse.deleted_namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.deleted_namespace = writer.text(self.deletedNamespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.deletedNamespace.isEmpty { writer.text(1, self.deletedNamespace) }
     }
 }
 
@@ -303,13 +298,13 @@ extension Temporal.ListClustersRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -334,16 +329,15 @@ extension Temporal.ListClustersResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             clusters: try FieldReader.list(raw.pointee.n_clusters, raw.pointee.clusters) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.operatorservice.v1.ListClustersResponse.clusters") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_clusters = self.clusters.count
-        raw.pointee.clusters = writer.list(self.clusters) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.clusters.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -376,7 +370,7 @@ extension Temporal.ClusterMetadata: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -387,12 +381,12 @@ extension Temporal.ClusterMetadata: ProtobufMessage {
             isConnectionEnabled: raw.pointee.is_connection_enabled != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cluster_name = writer.text(self.clusterName)
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.address = writer.text(self.address)
-        raw.pointee.history_shard_count = self.historyShardCount
-        raw.pointee.is_connection_enabled = self.isConnectionEnabled ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isConnectionEnabled { writer.varint(6, self.isConnectionEnabled ? 1 : 0) }
+        if self.historyShardCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.historyShardCount)) }
+        if !self.address.isEmpty { writer.text(3, self.address) }
+        if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
+        if !self.clusterName.isEmpty { writer.text(1, self.clusterName) }
     }
 }
 
@@ -417,15 +411,15 @@ extension Temporal.GetNexusEndpointRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             id: try FieldReader.text(raw.pointee.id, "temporal.api.operatorservice.v1.GetNexusEndpointRequest.id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.id = writer.text(self.id)
+    public func write(to writer: inout FieldWriter) {
+        if !self.id.isEmpty { writer.text(1, self.id) }
     }
 }
 
@@ -450,15 +444,15 @@ extension Temporal.GetNexusEndpointResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             endpoint: try FieldReader.message(raw.pointee.endpoint))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.endpoint = writer.message(self.endpoint)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.endpoint { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -483,15 +477,15 @@ extension Temporal.CreateNexusEndpointRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             spec: try FieldReader.message(raw.pointee.spec))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.spec = writer.message(self.spec)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.spec { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -516,15 +510,15 @@ extension Temporal.CreateNexusEndpointResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             endpoint: try FieldReader.message(raw.pointee.endpoint))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.endpoint = writer.message(self.endpoint)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.endpoint { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -553,7 +547,7 @@ extension Temporal.UpdateNexusEndpointRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -562,10 +556,10 @@ extension Temporal.UpdateNexusEndpointRequest: ProtobufMessage {
             spec: try FieldReader.message(raw.pointee.spec))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.id = writer.text(self.id)
-        raw.pointee.version = self.version
-        raw.pointee.spec = writer.message(self.spec)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.spec { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.id.isEmpty { writer.text(1, self.id) }
     }
 }
 
@@ -590,15 +584,15 @@ extension Temporal.UpdateNexusEndpointResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             endpoint: try FieldReader.message(raw.pointee.endpoint))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.endpoint = writer.message(self.endpoint)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.endpoint { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -625,7 +619,7 @@ extension Temporal.DeleteNexusEndpointRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -633,9 +627,9 @@ extension Temporal.DeleteNexusEndpointRequest: ProtobufMessage {
             version: raw.pointee.version)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.id = writer.text(self.id)
-        raw.pointee.version = self.version
+    public func write(to writer: inout FieldWriter) {
+        if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
+        if !self.id.isEmpty { writer.text(1, self.id) }
     }
 }
 
@@ -657,13 +651,13 @@ extension Temporal.DeleteNexusEndpointResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -692,7 +686,7 @@ extension Temporal.ListNexusEndpointsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -701,10 +695,10 @@ extension Temporal.ListNexusEndpointsRequest: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "temporal.api.operatorservice.v1.ListNexusEndpointsRequest.name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.name = writer.text(self.name)
+    public func write(to writer: inout FieldWriter) {
+        if !self.name.isEmpty { writer.text(3, self.name) }
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.pageSize)) }
     }
 }
 
@@ -731,7 +725,7 @@ extension Temporal.ListNexusEndpointsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -739,10 +733,9 @@ extension Temporal.ListNexusEndpointsResponse: ProtobufMessage {
             endpoints: try FieldReader.list(raw.pointee.n_endpoints, raw.pointee.endpoints) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.operatorservice.v1.ListNexusEndpointsResponse.endpoints") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.n_endpoints = self.endpoints.count
-        raw.pointee.endpoints = writer.list(self.endpoints) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.endpoints.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.nextPageToken.isEmpty { writer.bytes(1, self.nextPageToken) }
     }
 }
 

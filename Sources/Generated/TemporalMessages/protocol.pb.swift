@@ -40,7 +40,7 @@ extension Temporal.Message: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -50,11 +50,14 @@ extension Temporal.Message: ProtobufMessage {
             sequencingID: try SequencingID.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.id = writer.text(self.id)
-        raw.pointee.protocol_instance_id = writer.text(self.protocolInstanceID)
-        raw.pointee.body = writer.message(self.body)
-        self.sequencingID?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.body { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        switch self.sequencingID {
+        case .eventID(let value)?: writer.varint(3, UInt64(truncatingIfNeeded: value))
+        default: break
+        }
+        if !self.protocolInstanceID.isEmpty { writer.text(2, self.protocolInstanceID) }
+        if !self.id.isEmpty { writer.text(1, self.id) }
     }
 }
 
@@ -63,14 +66,6 @@ extension Temporal.Message.SequencingID {
         switch raw.pointee.sequencing_id_case.rawValue {
         case 3: .eventID(raw.pointee.event_id)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.Message.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .eventID(let value):
-            raw.pointee.sequencing_id_case.rawValue = 3
-            raw.pointee.event_id = value
         }
     }
 }

@@ -31,7 +31,7 @@ extension Temporal.WorkflowQuery: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -40,10 +40,10 @@ extension Temporal.WorkflowQuery: ProtobufMessage {
             header: FieldReader.bytes(raw.pointee.header))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.query_type = writer.text(self.queryType)
-        raw.pointee.query_args = writer.bytes(self.queryArgs)
-        raw.pointee.header = writer.bytes(self.header)
+    public func write(to writer: inout FieldWriter) {
+        if !self.header.isEmpty { writer.bytes(3, self.header) }
+        if !self.queryArgs.isEmpty { writer.bytes(2, self.queryArgs) }
+        if !self.queryType.isEmpty { writer.text(1, self.queryType) }
     }
 }
 
@@ -74,7 +74,7 @@ extension Temporal.WorkflowQueryResult: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -84,11 +84,11 @@ extension Temporal.WorkflowQueryResult: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.result_type = .init(rawValue: .init(truncatingIfNeeded: self.resultType.rawValue))
-        raw.pointee.answer = writer.bytes(self.answer)
-        raw.pointee.error_message = writer.bytes(self.errorMessage)
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(4, self.failure) }
+        if !self.errorMessage.isEmpty { writer.bytes(3, self.errorMessage) }
+        if !self.answer.isEmpty { writer.bytes(2, self.answer) }
+        if self.resultType.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.resultType.rawValue)) }
     }
 }
 
@@ -113,14 +113,14 @@ extension Temporal.QueryRejected: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.status.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.status.rawValue)) }
     }
 }

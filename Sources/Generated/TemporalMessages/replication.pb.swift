@@ -27,15 +27,15 @@ extension Temporal.ClusterReplicationConfig: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             clusterName: try FieldReader.text(raw.pointee.cluster_name, "temporal.api.replication.v1.ClusterReplicationConfig.cluster_name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cluster_name = writer.text(self.clusterName)
+    public func write(to writer: inout FieldWriter) {
+        if !self.clusterName.isEmpty { writer.text(1, self.clusterName) }
     }
 }
 
@@ -64,7 +64,7 @@ extension Temporal.NamespaceReplicationConfig: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -73,10 +73,9 @@ extension Temporal.NamespaceReplicationConfig: ProtobufMessage {
             state: Temporal.ReplicationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.active_cluster_name = writer.text(self.activeClusterName)
-        raw.pointee.n_clusters = self.clusters.count
-        raw.pointee.clusters = writer.list(self.clusters) { element in writer.present(element) }
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.state.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        for element in self.clusters.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.activeClusterName.isEmpty { writer.text(1, self.activeClusterName) }
     }
 }

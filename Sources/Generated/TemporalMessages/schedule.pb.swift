@@ -42,7 +42,7 @@ extension Temporal.CalendarSpec: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -56,15 +56,15 @@ extension Temporal.CalendarSpec: ProtobufMessage {
             comment: try FieldReader.text(raw.pointee.comment, "temporal.api.schedule.v1.CalendarSpec.comment"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.second = writer.text(self.second)
-        raw.pointee.minute = writer.text(self.minute)
-        raw.pointee.hour = writer.text(self.hour)
-        raw.pointee.day_of_month = writer.text(self.dayOfMonth)
-        raw.pointee.month = writer.text(self.month)
-        raw.pointee.year = writer.text(self.year)
-        raw.pointee.day_of_week = writer.text(self.dayOfWeek)
-        raw.pointee.comment = writer.text(self.comment)
+    public func write(to writer: inout FieldWriter) {
+        if !self.comment.isEmpty { writer.text(8, self.comment) }
+        if !self.dayOfWeek.isEmpty { writer.text(7, self.dayOfWeek) }
+        if !self.year.isEmpty { writer.text(6, self.year) }
+        if !self.month.isEmpty { writer.text(5, self.month) }
+        if !self.dayOfMonth.isEmpty { writer.text(4, self.dayOfMonth) }
+        if !self.hour.isEmpty { writer.text(3, self.hour) }
+        if !self.minute.isEmpty { writer.text(2, self.minute) }
+        if !self.second.isEmpty { writer.text(1, self.second) }
     }
 }
 
@@ -94,7 +94,7 @@ extension Temporal.Range: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -103,10 +103,10 @@ extension Temporal.Range: ProtobufMessage {
             step: raw.pointee.step)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.start = self.start
-        raw.pointee.end = self.end
-        raw.pointee.step = self.step
+    public func write(to writer: inout FieldWriter) {
+        if self.step != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.step)) }
+        if self.end != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.end)) }
+        if self.start != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.start)) }
     }
 }
 
@@ -146,7 +146,7 @@ extension Temporal.StructuredCalendarSpec: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -160,22 +160,15 @@ extension Temporal.StructuredCalendarSpec: ProtobufMessage {
             comment: try FieldReader.text(raw.pointee.comment, "temporal.api.schedule.v1.StructuredCalendarSpec.comment"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_second = self.second.count
-        raw.pointee.second = writer.list(self.second) { element in writer.present(element) }
-        raw.pointee.n_minute = self.minute.count
-        raw.pointee.minute = writer.list(self.minute) { element in writer.present(element) }
-        raw.pointee.n_hour = self.hour.count
-        raw.pointee.hour = writer.list(self.hour) { element in writer.present(element) }
-        raw.pointee.n_day_of_month = self.dayOfMonth.count
-        raw.pointee.day_of_month = writer.list(self.dayOfMonth) { element in writer.present(element) }
-        raw.pointee.n_month = self.month.count
-        raw.pointee.month = writer.list(self.month) { element in writer.present(element) }
-        raw.pointee.n_year = self.year.count
-        raw.pointee.year = writer.list(self.year) { element in writer.present(element) }
-        raw.pointee.n_day_of_week = self.dayOfWeek.count
-        raw.pointee.day_of_week = writer.list(self.dayOfWeek) { element in writer.present(element) }
-        raw.pointee.comment = writer.text(self.comment)
+    public func write(to writer: inout FieldWriter) {
+        if !self.comment.isEmpty { writer.text(8, self.comment) }
+        for element in self.dayOfWeek.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
+        for element in self.year.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        for element in self.month.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        for element in self.dayOfMonth.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        for element in self.hour.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        for element in self.minute.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        for element in self.second.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -203,7 +196,7 @@ extension Temporal.IntervalSpec: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -211,9 +204,9 @@ extension Temporal.IntervalSpec: ProtobufMessage {
             phase: try FieldReader.message(raw.pointee.phase))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.interval = writer.message(self.interval)
-        raw.pointee.phase = writer.message(self.phase)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.phase { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.interval { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -256,7 +249,7 @@ extension Temporal.ScheduleSpec: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -272,23 +265,17 @@ extension Temporal.ScheduleSpec: ProtobufMessage {
             timezoneName: try FieldReader.text(raw.pointee.timezone_name, "temporal.api.schedule.v1.ScheduleSpec.timezone_name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_structured_calendar = self.structuredCalendar.count
-        raw.pointee.structured_calendar = writer.list(self.structuredCalendar) { element in writer.present(element) }
-        raw.pointee.n_cron_string = self.cronString.count
-        raw.pointee.cron_string = writer.list(self.cronString) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.n_calendar = self.calendar.count
-        raw.pointee.calendar = writer.list(self.calendar) { element in writer.present(element) }
-        raw.pointee.n_interval = self.interval.count
-        raw.pointee.interval = writer.list(self.interval) { element in writer.present(element) }
-        raw.pointee.n_exclude_calendar = self.excludeCalendar.count
-        raw.pointee.exclude_calendar = writer.list(self.excludeCalendar) { element in writer.present(element) }
-        raw.pointee.n_exclude_structured_calendar = self.excludeStructuredCalendar.count
-        raw.pointee.exclude_structured_calendar = writer.list(self.excludeStructuredCalendar) { element in writer.present(element) }
-        raw.pointee.start_time = writer.message(self.startTime)
-        raw.pointee.end_time = writer.message(self.endTime)
-        raw.pointee.jitter = writer.message(self.jitter)
-        raw.pointee.timezone_name = writer.text(self.timezoneName)
+    public func write(to writer: inout FieldWriter) {
+        if !self.timezoneName.isEmpty { writer.text(10, self.timezoneName) }
+        for element in self.excludeStructuredCalendar.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(9, since: mark) } }
+        for element in self.cronString.reversed() { writer.text(8, element) }
+        for element in self.structuredCalendar.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.endTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        for element in self.excludeCalendar.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        for element in self.interval.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        for element in self.calendar.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -319,7 +306,7 @@ extension Temporal.SchedulePolicies: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -329,11 +316,11 @@ extension Temporal.SchedulePolicies: ProtobufMessage {
             keepOriginalWorkflowID: raw.pointee.keep_original_workflow_id != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.overlap_policy = .init(rawValue: .init(truncatingIfNeeded: self.overlapPolicy.rawValue))
-        raw.pointee.catchup_window = writer.message(self.catchupWindow)
-        raw.pointee.pause_on_failure = self.pauseOnFailure ? 1 : 0
-        raw.pointee.keep_original_workflow_id = self.keepOriginalWorkflowID ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.keepOriginalWorkflowID { writer.varint(4, self.keepOriginalWorkflowID ? 1 : 0) }
+        if self.pauseOnFailure { writer.varint(3, self.pauseOnFailure ? 1 : 0) }
+        if let value = self.catchupWindow { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.overlapPolicy.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.overlapPolicy.rawValue)) }
     }
 }
 
@@ -358,15 +345,15 @@ extension Temporal.ScheduleAction: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             startWorkflow: try FieldReader.message(raw.pointee.start_workflow))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.start_workflow = writer.message(self.startWorkflow)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.startWorkflow { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -397,7 +384,7 @@ extension Temporal.ScheduleActionResult: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -407,11 +394,11 @@ extension Temporal.ScheduleActionResult: ProtobufMessage {
             startWorkflowStatus: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.start_workflow_status.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.schedule_time = writer.message(self.scheduleTime)
-        raw.pointee.actual_time = writer.message(self.actualTime)
-        raw.pointee.start_workflow_result = writer.message(self.startWorkflowResult)
-        raw.pointee.start_workflow_status = .init(rawValue: .init(truncatingIfNeeded: self.startWorkflowStatus.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.startWorkflowStatus.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.startWorkflowStatus.rawValue)) }
+        if let value = self.startWorkflowResult { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.actualTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.scheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -442,7 +429,7 @@ extension Temporal.ScheduleState: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -452,11 +439,11 @@ extension Temporal.ScheduleState: ProtobufMessage {
             remainingActions: raw.pointee.remaining_actions)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.notes = writer.text(self.notes)
-        raw.pointee.paused = self.paused ? 1 : 0
-        raw.pointee.limited_actions = self.limitedActions ? 1 : 0
-        raw.pointee.remaining_actions = self.remainingActions
+    public func write(to writer: inout FieldWriter) {
+        if self.remainingActions != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.remainingActions)) }
+        if self.limitedActions { writer.varint(3, self.limitedActions ? 1 : 0) }
+        if self.paused { writer.varint(2, self.paused ? 1 : 0) }
+        if !self.notes.isEmpty { writer.text(1, self.notes) }
     }
 }
 
@@ -483,7 +470,7 @@ extension Temporal.TriggerImmediatelyRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -491,9 +478,9 @@ extension Temporal.TriggerImmediatelyRequest: ProtobufMessage {
             scheduledTime: try FieldReader.message(raw.pointee.scheduled_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.overlap_policy = .init(rawValue: .init(truncatingIfNeeded: self.overlapPolicy.rawValue))
-        raw.pointee.scheduled_time = writer.message(self.scheduledTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.scheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.overlapPolicy.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.overlapPolicy.rawValue)) }
     }
 }
 
@@ -522,7 +509,7 @@ extension Temporal.BackfillRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -531,10 +518,10 @@ extension Temporal.BackfillRequest: ProtobufMessage {
             overlapPolicy: Temporal.ScheduleOverlapPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.overlap_policy.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.start_time = writer.message(self.startTime)
-        raw.pointee.end_time = writer.message(self.endTime)
-        raw.pointee.overlap_policy = .init(rawValue: .init(truncatingIfNeeded: self.overlapPolicy.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.overlapPolicy.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.overlapPolicy.rawValue)) }
+        if let value = self.endTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -565,7 +552,7 @@ extension Temporal.SchedulePatch: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -575,12 +562,11 @@ extension Temporal.SchedulePatch: ProtobufMessage {
             unpause: try FieldReader.text(raw.pointee.unpause, "temporal.api.schedule.v1.SchedulePatch.unpause"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.trigger_immediately = writer.message(self.triggerImmediately)
-        raw.pointee.n_backfill_request = self.backfillRequest.count
-        raw.pointee.backfill_request = writer.list(self.backfillRequest) { element in writer.present(element) }
-        raw.pointee.pause = writer.text(self.pause)
-        raw.pointee.unpause = writer.text(self.unpause)
+    public func write(to writer: inout FieldWriter) {
+        if !self.unpause.isEmpty { writer.text(4, self.unpause) }
+        if !self.pause.isEmpty { writer.text(3, self.pause) }
+        for element in self.backfillRequest.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.triggerImmediately { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -623,7 +609,7 @@ extension Temporal.ScheduleInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -639,20 +625,17 @@ extension Temporal.ScheduleInfo: ProtobufMessage {
             updateTime: try FieldReader.message(raw.pointee.update_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.action_count = self.actionCount
-        raw.pointee.missed_catchup_window = self.missedCatchupWindow
-        raw.pointee.overlap_skipped = self.overlapSkipped
-        raw.pointee.buffer_dropped = self.bufferDropped
-        raw.pointee.buffer_size = self.bufferSize
-        raw.pointee.n_running_workflows = self.runningWorkflows.count
-        raw.pointee.running_workflows = writer.list(self.runningWorkflows) { element in writer.present(element) }
-        raw.pointee.n_recent_actions = self.recentActions.count
-        raw.pointee.recent_actions = writer.list(self.recentActions) { element in writer.present(element) }
-        raw.pointee.n_future_action_times = self.futureActionTimes.count
-        raw.pointee.future_action_times = writer.list(self.futureActionTimes) { element in writer.present(element) }
-        raw.pointee.create_time = writer.message(self.createTime)
-        raw.pointee.update_time = writer.message(self.updateTime)
+    public func write(to writer: inout FieldWriter) {
+        if self.bufferSize != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.bufferSize)) }
+        if self.bufferDropped != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.bufferDropped)) }
+        for element in self.runningWorkflows.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.updateTime { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.createTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        for element in self.futureActionTimes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        for element in self.recentActions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        if self.overlapSkipped != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.overlapSkipped)) }
+        if self.missedCatchupWindow != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.missedCatchupWindow)) }
+        if self.actionCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.actionCount)) }
     }
 }
 
@@ -683,7 +666,7 @@ extension Temporal.Schedule: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -693,11 +676,11 @@ extension Temporal.Schedule: ProtobufMessage {
             state: try FieldReader.message(raw.pointee.state))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.spec = writer.message(self.spec)
-        raw.pointee.action = writer.message(self.action)
-        raw.pointee.policies = writer.message(self.policies)
-        raw.pointee.state = writer.message(self.state)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.state { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.policies { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.action { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.spec { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -732,7 +715,7 @@ extension Temporal.ScheduleListInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -744,15 +727,13 @@ extension Temporal.ScheduleListInfo: ProtobufMessage {
             futureActionTimes: try FieldReader.list(raw.pointee.n_future_action_times, raw.pointee.future_action_times) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.schedule.v1.ScheduleListInfo.future_action_times") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.spec = writer.message(self.spec)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.notes = writer.text(self.notes)
-        raw.pointee.paused = self.paused ? 1 : 0
-        raw.pointee.n_recent_actions = self.recentActions.count
-        raw.pointee.recent_actions = writer.list(self.recentActions) { element in writer.present(element) }
-        raw.pointee.n_future_action_times = self.futureActionTimes.count
-        raw.pointee.future_action_times = writer.list(self.futureActionTimes) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.futureActionTimes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        for element in self.recentActions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if self.paused { writer.varint(4, self.paused ? 1 : 0) }
+        if !self.notes.isEmpty { writer.text(3, self.notes) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.spec { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -783,7 +764,7 @@ extension Temporal.ScheduleListEntry: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -793,10 +774,10 @@ extension Temporal.ScheduleListEntry: ProtobufMessage {
             info: try FieldReader.message(raw.pointee.info))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.info = writer.message(self.info)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.info { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
     }
 }

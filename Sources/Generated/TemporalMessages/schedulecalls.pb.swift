@@ -39,7 +39,7 @@ extension Temporal.CreateScheduleRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -52,14 +52,14 @@ extension Temporal.CreateScheduleRequest: ProtobufMessage {
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.schedule = writer.message(self.schedule)
-        raw.pointee.initial_patch = writer.message(self.initialPatch)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.requestID.isEmpty { writer.text(6, self.requestID) }
+        if let value = self.initialPatch { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.schedule { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.scheduleID.isEmpty { writer.text(2, self.scheduleID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -84,15 +84,15 @@ extension Temporal.CreateScheduleResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             conflictToken: FieldReader.bytes(raw.pointee.conflict_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
     }
 }
 
@@ -119,7 +119,7 @@ extension Temporal.DescribeScheduleRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -127,9 +127,9 @@ extension Temporal.DescribeScheduleRequest: ProtobufMessage {
             scheduleID: try FieldReader.text(raw.pointee.schedule_id, "temporal.api.workflowservice.v1.DescribeScheduleRequest.schedule_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.scheduleID.isEmpty { writer.text(2, self.scheduleID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -162,7 +162,7 @@ extension Temporal.DescribeScheduleResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -173,12 +173,12 @@ extension Temporal.DescribeScheduleResponse: ProtobufMessage {
             conflictToken: FieldReader.bytes(raw.pointee.conflict_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.schedule = writer.message(self.schedule)
-        raw.pointee.info = writer.message(self.info)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.conflictToken.isEmpty { writer.bytes(5, self.conflictToken) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.info { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.schedule { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -215,7 +215,7 @@ extension Temporal.UpdateScheduleRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -228,14 +228,14 @@ extension Temporal.UpdateScheduleRequest: ProtobufMessage {
             memo: try FieldReader.message(raw.pointee.memo))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.schedule = writer.message(self.schedule)
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.memo = writer.message(self.memo)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if !self.requestID.isEmpty { writer.text(6, self.requestID) }
+        if !self.conflictToken.isEmpty { writer.bytes(4, self.conflictToken) }
+        if let value = self.schedule { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.scheduleID.isEmpty { writer.text(2, self.scheduleID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -257,13 +257,13 @@ extension Temporal.UpdateScheduleResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -294,7 +294,7 @@ extension Temporal.PatchScheduleRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -304,11 +304,11 @@ extension Temporal.PatchScheduleRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.PatchScheduleRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.patch = writer.message(self.patch)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if let value = self.patch { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.scheduleID.isEmpty { writer.text(2, self.scheduleID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -330,13 +330,13 @@ extension Temporal.PatchScheduleResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -367,7 +367,7 @@ extension Temporal.ListScheduleMatchingTimesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -377,11 +377,11 @@ extension Temporal.ListScheduleMatchingTimesRequest: ProtobufMessage {
             endTime: try FieldReader.message(raw.pointee.end_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.start_time = writer.message(self.startTime)
-        raw.pointee.end_time = writer.message(self.endTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.endTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.scheduleID.isEmpty { writer.text(2, self.scheduleID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -406,16 +406,15 @@ extension Temporal.ListScheduleMatchingTimesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             startTime: try FieldReader.list(raw.pointee.n_start_time, raw.pointee.start_time) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListScheduleMatchingTimesResponse.start_time") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_start_time = self.startTime.count
-        raw.pointee.start_time = writer.list(self.startTime) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.startTime.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -442,7 +441,7 @@ extension Temporal.DeleteScheduleRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -450,9 +449,9 @@ extension Temporal.DeleteScheduleRequest: ProtobufMessage {
             scheduleID: try FieldReader.text(raw.pointee.schedule_id, "temporal.api.workflowservice.v1.DeleteScheduleRequest.schedule_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.scheduleID.isEmpty { writer.text(2, self.scheduleID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -474,13 +473,13 @@ extension Temporal.DeleteScheduleResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -511,7 +510,7 @@ extension Temporal.ListSchedulesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -521,11 +520,11 @@ extension Temporal.ListSchedulesRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListSchedulesRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.maximum_page_size = self.maximumPageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(4, self.query) }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.maximumPageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.maximumPageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -552,7 +551,7 @@ extension Temporal.ListSchedulesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -560,10 +559,9 @@ extension Temporal.ListSchedulesResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_schedules = self.schedules.count
-        raw.pointee.schedules = writer.list(self.schedules) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.schedules.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -590,7 +588,7 @@ extension Temporal.CountSchedulesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -598,9 +596,9 @@ extension Temporal.CountSchedulesRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountSchedulesRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -625,14 +623,14 @@ extension Temporal.CountSchedulesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             count: raw.pointee.count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.count = self.count
+    public func write(to writer: inout FieldWriter) {
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }
 }

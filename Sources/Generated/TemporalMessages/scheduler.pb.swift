@@ -40,13 +40,13 @@ extension ExecutionCommand.CreateSchedule: ProtobufMapped {
             patch: try FieldReader.message(raw.pointee.patch))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.definition = writer.present(self.definition)
-        raw.pointee.policies = writer.present(self.policies)
-        raw.pointee.state = writer.present(self.state)
-        raw.pointee.patch = writer.message(self.patch)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.patch { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        do { let mark = writer.count; self.state.write(to: &writer); writer.header(5, since: mark) }
+        do { let mark = writer.count; self.policies.write(to: &writer); writer.header(4, since: mark) }
+        do { let mark = writer.count; self.definition.write(to: &writer); writer.header(3, since: mark) }
+        if !self.requestID.isEmpty { writer.text(2, self.requestID) }
+        if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
     }
 }
 
@@ -85,13 +85,13 @@ extension ExecutionCommand.UpdateSchedule: ProtobufMapped {
             conflictToken: FieldReader.bytes(raw.pointee.conflict_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.definition = writer.present(self.definition)
-        raw.pointee.policies = writer.present(self.policies)
-        raw.pointee.state = writer.present(self.state)
-        raw.pointee.conflict_token = writer.bytes(self.conflictToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.conflictToken.isEmpty { writer.bytes(6, self.conflictToken) }
+        do { let mark = writer.count; self.state.write(to: &writer); writer.header(5, since: mark) }
+        do { let mark = writer.count; self.policies.write(to: &writer); writer.header(4, since: mark) }
+        do { let mark = writer.count; self.definition.write(to: &writer); writer.header(3, since: mark) }
+        if !self.requestID.isEmpty { writer.text(2, self.requestID) }
+        if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
     }
 }
 
@@ -120,10 +120,10 @@ extension ExecutionCommand.PatchSchedule: ProtobufMapped {
             patch: try FieldReader.messageOrBlank(raw.pointee.patch))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.patch = writer.present(self.patch)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.patch.write(to: &writer); writer.header(3, since: mark) }
+        if !self.requestID.isEmpty { writer.text(2, self.requestID) }
+        if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
     }
 }
 
@@ -146,8 +146,8 @@ extension ExecutionCommand.DeleteSchedule: ProtobufMapped {
             scheduleID: try FieldReader.text(raw.pointee.schedule_id, "raftoral.engine.DeleteSchedule.schedule_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
     }
 }
 
@@ -189,13 +189,13 @@ extension ExecutionCommand.AdvanceSchedule: ProtobufMapped {
             ownerIncarnation: try FieldReader.identifier(raw.pointee.owner_incarnation, "raftoral.engine.AdvanceSchedule.owner_incarnation"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.schedule_id = writer.text(self.scheduleID)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.function_version = self.functionVersion
-        raw.pointee.owner = self.owner.rawValue
-        raw.pointee.owner_incarnation = self.ownerIncarnation.rawValue
+    public func write(to writer: inout FieldWriter) {
+        if self.ownerIncarnation.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.ownerIncarnation.rawValue)) }
+        if self.owner.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
+        if self.functionVersion != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.functionVersion)) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
     }
 }
 
@@ -219,8 +219,8 @@ extension ExecutionCommand.TimeZone: ProtobufMapped {
             rules: try FieldReader.messageOrBlank(raw.pointee.rules))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.rules = writer.present(self.rules)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.rules.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -252,7 +252,7 @@ extension TimeZoneRules: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -262,13 +262,11 @@ extension TimeZoneRules: ProtobufMessage {
             offsetSeconds: FieldReader.numbers(raw.pointee.n_offset_seconds, raw.pointee.offset_seconds))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.release = writer.text(self.release)
-        raw.pointee.n_change_seconds = self.changeSeconds.count
-        raw.pointee.change_seconds = writer.numbers(self.changeSeconds)
-        raw.pointee.n_offset_seconds = self.offsetSeconds.count
-        raw.pointee.offset_seconds = writer.numbers(self.offsetSeconds)
+    public func write(to writer: inout FieldWriter) {
+        if !self.offsetSeconds.isEmpty { let mark = writer.count; for element in self.offsetSeconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
+        if !self.changeSeconds.isEmpty { let mark = writer.count; for element in self.changeSeconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(3, since: mark) }
+        if !self.release.isEmpty { writer.text(2, self.release) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -302,7 +300,7 @@ extension ScheduleDefinition: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -313,12 +311,12 @@ extension ScheduleDefinition: ProtobufMessage {
             functionVersion: raw.pointee.function_version)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.spec = writer.present(self.spec)
-        raw.pointee.action = writer.present(self.action)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.function_version = self.functionVersion
+    public func write(to writer: inout FieldWriter) {
+        if self.functionVersion != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.functionVersion)) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        do { let mark = writer.count; self.action.write(to: &writer); writer.header(2, since: mark) }
+        do { let mark = writer.count; self.spec.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -385,7 +383,7 @@ extension ScheduleProgress: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -410,30 +408,26 @@ extension ScheduleProgress: ProtobufMessage {
             requestHashes: FieldReader.numbers(raw.pointee.n_request_hashes, raw.pointee.request_hashes))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.policies = writer.present(self.policies)
-        raw.pointee.state = writer.present(self.state)
-        raw.pointee.zone = writer.text(self.zone)
-        raw.pointee.revision = self.revision
-        raw.pointee.created_milliseconds = self.createdMilliseconds
-        raw.pointee.updated_milliseconds = self.updatedMilliseconds
-        raw.pointee.cursor_seconds = self.cursorSeconds
-        raw.pointee.next_seconds = self.nextSeconds
-        raw.pointee.next_milliseconds = self.nextMilliseconds
-        raw.pointee.due_milliseconds = self.dueMilliseconds
-        raw.pointee.n_buffer = self.buffer.count
-        raw.pointee.buffer = writer.list(self.buffer) { element in writer.present(element) }
-        raw.pointee.n_backfills = self.backfills.count
-        raw.pointee.backfills = writer.list(self.backfills) { element in writer.present(element) }
-        raw.pointee.running = writer.message(self.running)
-        raw.pointee.n_recent = self.recent.count
-        raw.pointee.recent = writer.list(self.recent) { element in writer.present(element) }
-        raw.pointee.action_count = self.actionCount
-        raw.pointee.missed_count = self.missedCount
-        raw.pointee.skipped_count = self.skippedCount
-        raw.pointee.dropped_count = self.droppedCount
-        raw.pointee.n_request_hashes = self.requestHashes.count
-        raw.pointee.request_hashes = writer.numbers(self.requestHashes)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestHashes.isEmpty { let mark = writer.count; for element in self.requestHashes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(19, since: mark) }
+        if self.droppedCount != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.droppedCount)) }
+        if self.skippedCount != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.skippedCount)) }
+        if self.missedCount != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.missedCount)) }
+        if self.actionCount != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.actionCount)) }
+        for element in self.recent.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(14, since: mark) } }
+        if let value = self.running { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
+        for element in self.backfills.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(12, since: mark) } }
+        for element in self.buffer.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(11, since: mark) } }
+        if self.dueMilliseconds != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
+        if self.nextMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.nextMilliseconds)) }
+        if self.nextSeconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.nextSeconds)) }
+        if self.cursorSeconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.cursorSeconds)) }
+        if self.updatedMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.updatedMilliseconds)) }
+        if self.createdMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.createdMilliseconds)) }
+        if self.revision != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.revision)) }
+        if !self.zone.isEmpty { writer.text(3, self.zone) }
+        do { let mark = writer.count; self.state.write(to: &writer); writer.header(2, since: mark) }
+        do { let mark = writer.count; self.policies.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -464,7 +458,7 @@ extension BufferedAction: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -474,11 +468,11 @@ extension BufferedAction: ProtobufMessage {
             isManual: raw.pointee.is_manual != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.nominal_seconds = self.nominalSeconds
-        raw.pointee.due_milliseconds = self.dueMilliseconds
-        raw.pointee.overlap = .init(rawValue: .init(truncatingIfNeeded: self.overlap.rawValue))
-        raw.pointee.is_manual = self.isManual ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isManual { writer.varint(4, self.isManual ? 1 : 0) }
+        if self.overlap.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.overlap.rawValue)) }
+        if self.dueMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
+        if self.nominalSeconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nominalSeconds)) }
     }
 }
 
@@ -505,7 +499,7 @@ extension PendingBackfill: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -514,10 +508,10 @@ extension PendingBackfill: ProtobufMessage {
             overlap: Temporal.ScheduleOverlapPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.overlap.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cursor_seconds = self.cursorSeconds
-        raw.pointee.end_seconds = self.endSeconds
-        raw.pointee.overlap = .init(rawValue: .init(truncatingIfNeeded: self.overlap.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.overlap.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.overlap.rawValue)) }
+        if self.endSeconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.endSeconds)) }
+        if self.cursorSeconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.cursorSeconds)) }
     }
 }
 
@@ -544,7 +538,7 @@ extension ScheduledRun: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -553,10 +547,10 @@ extension ScheduledRun: ProtobufMessage {
             isCancelRequested: raw.pointee.cancel_requested != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.first_run_id = writer.text(self.firstRunID)
-        raw.pointee.cancel_requested = self.isCancelRequested ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isCancelRequested { writer.varint(3, self.isCancelRequested ? 1 : 0) }
+        if !self.firstRunID.isEmpty { writer.text(2, self.firstRunID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -584,7 +578,7 @@ extension ScheduleOutcome: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -592,8 +586,8 @@ extension ScheduleOutcome: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.result = writer.bytes(self.result)
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(2, self.failure) }
+        if !self.result.isEmpty { writer.bytes(1, self.result) }
     }
 }

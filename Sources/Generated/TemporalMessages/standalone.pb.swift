@@ -29,9 +29,9 @@ extension ExecutionCommand.StartStandaloneActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -54,8 +54,8 @@ extension ExecutionCommand.CancelStandaloneActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -78,8 +78,8 @@ extension ExecutionCommand.TerminateStandaloneActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -103,8 +103,8 @@ extension ExecutionCommand.DeleteStandaloneActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -146,7 +146,7 @@ extension StandaloneActivity: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -159,15 +159,14 @@ extension StandaloneActivity: ProtobufMessage {
             nexusContext: FieldReader.bytes(raw.pointee.nexus_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.first_delay_milliseconds = self.firstDelayMilliseconds
-        raw.pointee.heartbeat_count = self.heartbeatCount
-        raw.pointee.heartbeat_milliseconds = self.heartbeatMilliseconds
-        raw.pointee.cancellation = writer.message(self.cancellation)
-        raw.pointee.control_request_id = writer.text(self.controlRequestID)
-        raw.pointee.n_attached_links = self.attachedLinks.count
-        raw.pointee.attached_links = writer.list(self.attachedLinks) { element in writer.bytes(element) }
-        raw.pointee.nexus_context = writer.bytes(self.nexusContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nexusContext.isEmpty { writer.bytes(95, self.nexusContext) }
+        for element in self.attachedLinks.reversed() { writer.bytes(6, element) }
+        if !self.controlRequestID.isEmpty { writer.text(5, self.controlRequestID) }
+        if let value = self.cancellation { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.heartbeatMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.heartbeatMilliseconds)) }
+        if self.heartbeatCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.heartbeatCount)) }
+        if self.firstDelayMilliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.firstDelayMilliseconds)) }
     }
 }
 
@@ -196,10 +195,10 @@ extension StandaloneActivity.Cancellation: ProtobufMapped {
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.engine.StandaloneActivity.Cancellation.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if !self.requestID.isEmpty { writer.text(1, self.requestID) }
     }
 }
 
@@ -226,9 +225,9 @@ extension ExecutionCommand.StartStandaloneOperation: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -251,8 +250,8 @@ extension ExecutionCommand.CancelStandaloneOperation: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -275,8 +274,8 @@ extension ExecutionCommand.TerminateStandaloneOperation: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -300,8 +299,8 @@ extension ExecutionCommand.DeleteStandaloneOperation: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.request = writer.present(self.request)
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 
@@ -338,7 +337,7 @@ extension StandaloneOperation: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -350,14 +349,12 @@ extension StandaloneOperation: ProtobufMessage {
             ended: try FieldReader.list(raw.pointee.n_ended, raw.pointee.ended) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.StandaloneOperation.ended") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.cancel_request_id = writer.text(self.cancelRequestID)
-        raw.pointee.cancel_reason = writer.text(self.cancelReason)
-        raw.pointee.terminate_request_id = writer.text(self.terminateRequestID)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        raw.pointee.n_ended = self.ended.count
-        raw.pointee.ended = writer.list(self.ended) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.ended.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        for element in self.links.reversed() { writer.bytes(5, element) }
+        if !self.terminateRequestID.isEmpty { writer.text(4, self.terminateRequestID) }
+        if !self.cancelReason.isEmpty { writer.text(3, self.cancelReason) }
+        if !self.cancelRequestID.isEmpty { writer.text(2, self.cancelRequestID) }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }

@@ -31,7 +31,7 @@ extension Temporal.TaskQueue: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -40,10 +40,10 @@ extension Temporal.TaskQueue: ProtobufMessage {
             normalName: try FieldReader.text(raw.pointee.normal_name, "temporal.api.taskqueue.v1.TaskQueue.normal_name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.kind = .init(rawValue: .init(truncatingIfNeeded: self.kind.rawValue))
-        raw.pointee.normal_name = writer.text(self.normalName)
+    public func write(to writer: inout FieldWriter) {
+        if !self.normalName.isEmpty { writer.text(3, self.normalName) }
+        if self.kind.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -68,15 +68,15 @@ extension Temporal.TaskQueueMetadata: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             maxTasksPerSecond: try FieldReader.message(raw.pointee.max_tasks_per_second))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.max_tasks_per_second = writer.message(self.maxTasksPerSecond)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.maxTasksPerSecond { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -103,7 +103,7 @@ extension Temporal.StickyExecutionAttributes: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -111,9 +111,9 @@ extension Temporal.StickyExecutionAttributes: ProtobufMessage {
             scheduleToStartTimeout: try FieldReader.message(raw.pointee.schedule_to_start_timeout))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.worker_task_queue = writer.message(self.workerTaskQueue)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.workerTaskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -144,7 +144,7 @@ extension Temporal.PollerInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -154,11 +154,11 @@ extension Temporal.PollerInfo: ProtobufMessage {
             deploymentOptions: try FieldReader.message(raw.pointee.deployment_options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.last_access_time = writer.message(self.lastAccessTime)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.rate_per_second = self.ratePerSecond
-        raw.pointee.deployment_options = writer.message(self.deploymentOptions)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.deploymentOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.ratePerSecond != 0 { writer.fixed64(3, self.ratePerSecond.bitPattern) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if let value = self.lastAccessTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -189,7 +189,7 @@ extension Temporal.TaskQueueStats: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -199,11 +199,11 @@ extension Temporal.TaskQueueStats: ProtobufMessage {
             tasksDispatchRate: raw.pointee.tasks_dispatch_rate)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.approximate_backlog_count = self.approximateBacklogCount
-        raw.pointee.approximate_backlog_age = writer.message(self.approximateBacklogAge)
-        raw.pointee.tasks_add_rate = self.tasksAddRate
-        raw.pointee.tasks_dispatch_rate = self.tasksDispatchRate
+    public func write(to writer: inout FieldWriter) {
+        if self.tasksDispatchRate != 0 { writer.fixed32(4, self.tasksDispatchRate.bitPattern) }
+        if self.tasksAddRate != 0 { writer.fixed32(3, self.tasksAddRate.bitPattern) }
+        if let value = self.approximateBacklogAge { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.approximateBacklogCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.approximateBacklogCount)) }
     }
 }
 
@@ -232,7 +232,7 @@ extension Temporal.TaskQueueVersionSelection: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -241,11 +241,10 @@ extension Temporal.TaskQueueVersionSelection: ProtobufMessage {
             allActive: raw.pointee.all_active != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_build_ids = self.buildIDs.count
-        raw.pointee.build_ids = writer.list(self.buildIDs) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.unversioned = self.unversioned ? 1 : 0
-        raw.pointee.all_active = self.allActive ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.allActive { writer.varint(3, self.allActive ? 1 : 0) }
+        if self.unversioned { writer.varint(2, self.unversioned ? 1 : 0) }
+        for element in self.buildIDs.reversed() { writer.text(1, element) }
     }
 }
 
@@ -272,7 +271,7 @@ extension Temporal.TaskQueueVersionInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -280,10 +279,9 @@ extension Temporal.TaskQueueVersionInfo: ProtobufMessage {
             taskReachability: Temporal.BuildIdTaskReachability(rawValue: Int32(truncatingIfNeeded: raw.pointee.task_reachability.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_types_info = self.typesInfo.count
-        raw.pointee.types_info = writer.map(self.typesInfo, <) { (entry, key, value) in temporal__api__taskqueue__v1__task_queue_version_info__types_info_entry__init(entry); entry.pointee.key = key; entry.pointee.value = writer.present(value) }
-        raw.pointee.task_reachability = .init(rawValue: .init(truncatingIfNeeded: self.taskReachability.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.taskReachability.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.taskReachability.rawValue)) }
+        if !self.typesInfo.isEmpty { for (key, element) in FieldWriter.descending(self.typesInfo) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if key != 0 { writer.varint(1, UInt64(truncatingIfNeeded: key)) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -310,7 +308,7 @@ extension Temporal.TaskQueueTypeInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -318,10 +316,9 @@ extension Temporal.TaskQueueTypeInfo: ProtobufMessage {
             stats: try FieldReader.message(raw.pointee.stats))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_pollers = self.pollers.count
-        raw.pointee.pollers = writer.list(self.pollers) { element in writer.present(element) }
-        raw.pointee.stats = writer.message(self.stats)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.stats { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        for element in self.pollers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -354,7 +351,7 @@ extension Temporal.TaskQueueStatus: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -365,12 +362,12 @@ extension Temporal.TaskQueueStatus: ProtobufMessage {
             taskIDBlock: try FieldReader.message(raw.pointee.task_id_block))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.backlog_count_hint = self.backlogCountHint
-        raw.pointee.read_level = self.readLevel
-        raw.pointee.ack_level = self.ackLevel
-        raw.pointee.rate_per_second = self.ratePerSecond
-        raw.pointee.task_id_block = writer.message(self.taskIDBlock)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.taskIDBlock { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.ratePerSecond != 0 { writer.fixed64(4, self.ratePerSecond.bitPattern) }
+        if self.ackLevel != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.ackLevel)) }
+        if self.readLevel != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.readLevel)) }
+        if self.backlogCountHint != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.backlogCountHint)) }
     }
 }
 
@@ -397,7 +394,7 @@ extension Temporal.TaskIdBlock: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -405,9 +402,9 @@ extension Temporal.TaskIdBlock: ProtobufMessage {
             endID: raw.pointee.end_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.start_id = self.startID
-        raw.pointee.end_id = self.endID
+    public func write(to writer: inout FieldWriter) {
+        if self.endID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.endID)) }
+        if self.startID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.startID)) }
     }
 }
 
@@ -442,7 +439,7 @@ extension Temporal.TaskQueueVersioningInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -454,13 +451,13 @@ extension Temporal.TaskQueueVersioningInfo: ProtobufMessage {
             rampingVersionPercentage: raw.pointee.ramping_version_percentage)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.current_version = writer.text(self.currentVersion)
-        raw.pointee.update_time = writer.message(self.updateTime)
-        raw.pointee.current_deployment_version = writer.message(self.currentDeploymentVersion)
-        raw.pointee.ramping_deployment_version = writer.message(self.rampingDeploymentVersion)
-        raw.pointee.ramping_version = writer.text(self.rampingVersion)
-        raw.pointee.ramping_version_percentage = self.rampingVersionPercentage
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.rampingDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.currentDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.updateTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.rampingVersionPercentage != 0 { writer.fixed32(3, self.rampingVersionPercentage.bitPattern) }
+        if !self.rampingVersion.isEmpty { writer.text(2, self.rampingVersion) }
+        if !self.currentVersion.isEmpty { writer.text(1, self.currentVersion) }
     }
 }
 
@@ -487,7 +484,7 @@ extension Temporal.TaskQueuePartitionMetadata: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -495,9 +492,9 @@ extension Temporal.TaskQueuePartitionMetadata: ProtobufMessage {
             ownerHostName: try FieldReader.text(raw.pointee.owner_host_name, "temporal.api.taskqueue.v1.TaskQueuePartitionMetadata.owner_host_name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.key = writer.text(self.key)
-        raw.pointee.owner_host_name = writer.text(self.ownerHostName)
+    public func write(to writer: inout FieldWriter) {
+        if !self.ownerHostName.isEmpty { writer.text(2, self.ownerHostName) }
+        if !self.key.isEmpty { writer.text(1, self.key) }
     }
 }
 
@@ -528,7 +525,7 @@ extension Temporal.TaskQueueConfig: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -538,12 +535,11 @@ extension Temporal.TaskQueueConfig: ProtobufMessage {
             queueConcurrencyLimit: try FieldReader.message(raw.pointee.queue_concurrency_limit))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.queue_rate_limit = writer.message(self.queueRateLimit)
-        raw.pointee.fairness_keys_rate_limit_default = writer.message(self.fairnessKeysRateLimitDefault)
-        raw.pointee.n_fairness_weight_overrides = self.fairnessWeightOverrides.count
-        raw.pointee.fairness_weight_overrides = writer.map(self.fairnessWeightOverrides, FieldWriter.precedes) { (entry, key, value) in temporal__api__taskqueue__v1__task_queue_config__fairness_weight_overrides_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = value }
-        raw.pointee.queue_concurrency_limit = writer.message(self.queueConcurrencyLimit)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.queueConcurrencyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.fairnessWeightOverrides.isEmpty { for (key, element) in FieldWriter.descending(self.fairnessWeightOverrides) { let entry = writer.count; if element != 0 { writer.fixed32(2, element.bitPattern) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
+        if let value = self.fairnessKeysRateLimitDefault { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.queueRateLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -570,7 +566,7 @@ extension Temporal.RateLimitConfig: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -578,9 +574,9 @@ extension Temporal.RateLimitConfig: ProtobufMessage {
             metadata: try FieldReader.message(raw.pointee.metadata))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.rate_limit = writer.message(self.rateLimit)
-        raw.pointee.metadata = writer.message(self.metadata)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.metadata { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.rateLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -605,15 +601,15 @@ extension Temporal.RateLimit: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             requestsPerSecond: raw.pointee.requests_per_second)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.requests_per_second = self.requestsPerSecond
+    public func write(to writer: inout FieldWriter) {
+        if self.requestsPerSecond != 0 { writer.fixed32(1, self.requestsPerSecond.bitPattern) }
     }
 }
 
@@ -640,7 +636,7 @@ extension Temporal.ConcurrencyLimitConfig: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -648,9 +644,9 @@ extension Temporal.ConcurrencyLimitConfig: ProtobufMessage {
             metadata: try FieldReader.message(raw.pointee.metadata))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.concurrency_limit = writer.message(self.concurrencyLimit)
-        raw.pointee.metadata = writer.message(self.metadata)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.metadata { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.concurrencyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -675,15 +671,15 @@ extension Temporal.ConcurrencyLimit: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             concurrentTasks: raw.pointee.concurrent_tasks)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.concurrent_tasks = self.concurrentTasks
+    public func write(to writer: inout FieldWriter) {
+        if self.concurrentTasks != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.concurrentTasks)) }
     }
 }
 
@@ -712,7 +708,7 @@ extension Temporal.ConfigMetadata: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -721,9 +717,9 @@ extension Temporal.ConfigMetadata: ProtobufMessage {
             updateTime: try FieldReader.message(raw.pointee.update_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.update_identity = writer.text(self.updateIdentity)
-        raw.pointee.update_time = writer.message(self.updateTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.updateTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.updateIdentity.isEmpty { writer.text(2, self.updateIdentity) }
+        if !self.reason.isEmpty { writer.text(1, self.reason) }
     }
 }

@@ -29,7 +29,7 @@ extension Temporal.Meta: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -37,9 +37,9 @@ extension Temporal.Meta: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.update.v1.Meta.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.update_id = writer.text(self.updateID)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if !self.updateID.isEmpty { writer.text(1, self.updateID) }
     }
 }
 
@@ -74,7 +74,7 @@ extension Temporal.Request: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -86,15 +86,13 @@ extension Temporal.Request: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.meta = writer.message(self.meta)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.n_completion_callbacks = self.completionCallbacks.count
-        raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(6, self.propagatedNexusSerializationContext) }
+        for element in self.links.reversed() { writer.bytes(5, element) }
+        for element in self.completionCallbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if !self.input.isEmpty { writer.bytes(2, self.input) }
+        if let value = self.meta { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -123,7 +121,7 @@ extension Temporal.Input: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -132,10 +130,10 @@ extension Temporal.Input: ProtobufMessage {
             args: FieldReader.bytes(raw.pointee.args))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.args = writer.bytes(self.args)
+    public func write(to writer: inout FieldWriter) {
+        if !self.args.isEmpty { writer.bytes(3, self.args) }
+        if !self.name.isEmpty { writer.text(2, self.name) }
+        if !self.header.isEmpty { writer.bytes(1, self.header) }
     }
 }
 
@@ -164,7 +162,7 @@ extension Temporal.Acceptance: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -173,10 +171,10 @@ extension Temporal.Acceptance: ProtobufMessage {
             acceptedRequest: FieldReader.bytes(raw.pointee.accepted_request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.accepted_request_message_id = writer.text(self.acceptedRequestMessageID)
-        raw.pointee.accepted_request_sequencing_event_id = self.acceptedRequestSequencingEventID
-        raw.pointee.accepted_request = writer.bytes(self.acceptedRequest)
+    public func write(to writer: inout FieldWriter) {
+        if !self.acceptedRequest.isEmpty { writer.bytes(3, self.acceptedRequest) }
+        if self.acceptedRequestSequencingEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.acceptedRequestSequencingEventID)) }
+        if !self.acceptedRequestMessageID.isEmpty { writer.text(1, self.acceptedRequestMessageID) }
     }
 }
 
@@ -203,7 +201,7 @@ extension Temporal.Rejection: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -211,9 +209,9 @@ extension Temporal.Rejection: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.rejected_request_message_id = writer.text(self.rejectedRequestMessageID)
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(4, self.failure) }
+        if !self.rejectedRequestMessageID.isEmpty { writer.text(1, self.rejectedRequestMessageID) }
     }
 }
 
@@ -240,7 +238,7 @@ extension Temporal.Response: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -248,9 +246,9 @@ extension Temporal.Response: ProtobufMessage {
             outcome: FieldReader.bytes(raw.pointee.outcome))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.meta = writer.message(self.meta)
-        raw.pointee.outcome = writer.bytes(self.outcome)
+    public func write(to writer: inout FieldWriter) {
+        if !self.outcome.isEmpty { writer.bytes(2, self.outcome) }
+        if let value = self.meta { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -282,15 +280,19 @@ extension Temporal.Outcome: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             value: try Value.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.value?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.value {
+        case .failure(let value)?: writer.bytes(2, value)
+        case .success(let value)?: writer.bytes(1, value)
+        default: break
+        }
     }
 }
 
@@ -300,17 +302,6 @@ extension Temporal.Outcome.Value {
         case 1: .success(FieldReader.bytes(raw.pointee.success))
         case 2: .failure(FieldReader.bytes(raw.pointee.failure))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.Outcome.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .success(let value):
-            raw.pointee.value_case.rawValue = 1
-            raw.pointee.success = writer.bytes(value)
-        case .failure(let value):
-            raw.pointee.value_case.rawValue = 2
-            raw.pointee.failure = writer.bytes(value)
         }
     }
 }
@@ -338,7 +329,7 @@ extension Temporal.UpdateRef: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -346,9 +337,9 @@ extension Temporal.UpdateRef: ProtobufMessage {
             updateID: try FieldReader.text(raw.pointee.update_id, "temporal.api.update.v1.UpdateRef.update_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.update_id = writer.text(self.updateID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.updateID.isEmpty { writer.text(2, self.updateID) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -373,14 +364,14 @@ extension Temporal.WaitPolicy: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             lifecycleStage: Temporal.UpdateWorkflowExecutionLifecycleStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.lifecycle_stage.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.lifecycle_stage = .init(rawValue: .init(truncatingIfNeeded: self.lifecycleStage.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.lifecycleStage.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.lifecycleStage.rawValue)) }
     }
 }

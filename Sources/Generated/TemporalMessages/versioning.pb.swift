@@ -41,7 +41,7 @@ extension DeploymentRecord: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -54,15 +54,14 @@ extension DeploymentRecord: ProtobufMessage {
             versions: try FieldReader.list(raw.pointee.n_versions, raw.pointee.versions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.DeploymentRecord.versions") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = self.namespace
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.created_milliseconds = self.createdMilliseconds
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.modifier = writer.text(self.modifier)
-        raw.pointee.routing = writer.present(self.routing)
-        raw.pointee.n_versions = self.versions.count
-        raw.pointee.versions = writer.list(self.versions) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.versions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
+        do { let mark = writer.count; self.routing.write(to: &writer); writer.header(6, since: mark) }
+        if !self.modifier.isEmpty { writer.text(5, self.modifier) }
+        if !self.requestID.isEmpty { writer.text(4, self.requestID) }
+        if self.createdMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.createdMilliseconds)) }
+        if !self.name.isEmpty { writer.text(2, self.name) }
+        if self.namespace != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.namespace)) }
     }
 }
 
@@ -108,7 +107,7 @@ extension DeploymentRouting: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -124,17 +123,17 @@ extension DeploymentRouting: ProtobufMessage {
             manager: try FieldReader.text(raw.pointee.manager, "raftoral.engine.DeploymentRouting.manager"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.changed_index = self.changedIndex.rawValue
-        raw.pointee.revision = self.revision
-        raw.pointee.current_build_id = writer.text(self.currentBuildID)
-        raw.pointee.is_ramping = self.isRamping ? 1 : 0
-        raw.pointee.ramping_build_id = writer.text(self.rampingBuildID)
-        raw.pointee.percentage = self.percentage
-        raw.pointee.current_milliseconds = self.currentMilliseconds
-        raw.pointee.ramping_milliseconds = self.rampingMilliseconds
-        raw.pointee.percentage_milliseconds = self.percentageMilliseconds
-        raw.pointee.manager = writer.text(self.manager)
+    public func write(to writer: inout FieldWriter) {
+        if !self.manager.isEmpty { writer.text(10, self.manager) }
+        if self.percentageMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.percentageMilliseconds)) }
+        if self.rampingMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.rampingMilliseconds)) }
+        if self.currentMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.currentMilliseconds)) }
+        if self.percentage != 0 { writer.fixed32(6, self.percentage.bitPattern) }
+        if !self.rampingBuildID.isEmpty { writer.text(5, self.rampingBuildID) }
+        if self.isRamping { writer.varint(4, self.isRamping ? 1 : 0) }
+        if !self.currentBuildID.isEmpty { writer.text(3, self.currentBuildID) }
+        if self.revision != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.revision)) }
+        if self.changedIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.changedIndex.rawValue)) }
     }
 }
 
@@ -182,7 +181,7 @@ extension VersionRecord: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -199,20 +198,18 @@ extension VersionRecord: ProtobufMessage {
             drainageMilliseconds: raw.pointee.drainage_milliseconds)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.build_id = writer.text(self.buildID)
-        raw.pointee.created_milliseconds = self.createdMilliseconds
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.modifier = writer.text(self.modifier)
-        raw.pointee.n_queues = self.queues.count
-        raw.pointee.queues = writer.list(self.queues) { element in writer.present(element) }
-        raw.pointee.n_metadata = self.metadata.count
-        raw.pointee.metadata = writer.map(self.metadata, FieldWriter.precedes) { (entry, key, value) in raftoral__engine__version_record__metadata_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.bytes(value) }
-        raw.pointee.routed_milliseconds = self.routedMilliseconds
-        raw.pointee.first_active_milliseconds = self.firstActiveMilliseconds
-        raw.pointee.last_current_milliseconds = self.lastCurrentMilliseconds
-        raw.pointee.deactivated_milliseconds = self.deactivatedMilliseconds
-        raw.pointee.drainage_milliseconds = self.drainageMilliseconds
+    public func write(to writer: inout FieldWriter) {
+        if self.drainageMilliseconds != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.drainageMilliseconds)) }
+        if self.deactivatedMilliseconds != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.deactivatedMilliseconds)) }
+        if self.lastCurrentMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.lastCurrentMilliseconds)) }
+        if self.firstActiveMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.firstActiveMilliseconds)) }
+        if self.routedMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.routedMilliseconds)) }
+        if !self.metadata.isEmpty { for (key, element) in FieldWriter.descending(self.metadata) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
+        for element in self.queues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.modifier.isEmpty { writer.text(4, self.modifier) }
+        if !self.requestID.isEmpty { writer.text(3, self.requestID) }
+        if self.createdMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.createdMilliseconds)) }
+        if !self.buildID.isEmpty { writer.text(1, self.buildID) }
     }
 }
 
@@ -237,7 +234,7 @@ extension VersionQueue: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -245,9 +242,9 @@ extension VersionQueue: ProtobufMessage {
             type: Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: raw.pointee.type.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
-        raw.pointee.type = .init(rawValue: .init(truncatingIfNeeded: self.type.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.type.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.type.rawValue)) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }
 
@@ -305,7 +302,7 @@ extension RunVersioning: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -324,20 +321,19 @@ extension RunVersioning: ProtobufMessage {
             usedVersions: try FieldReader.list(raw.pointee.n_used_versions, raw.pointee.used_versions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.RunVersioning.used_versions") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.behavior = .init(rawValue: .init(truncatingIfNeeded: self.behavior.rawValue))
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.forced = writer.message(self.forced)
-        raw.pointee.task_version = writer.text(self.taskVersion)
-        raw.pointee.is_moving = self.isMoving ? 1 : 0
-        raw.pointee.next_version = writer.text(self.nextVersion)
-        raw.pointee.is_inherited = self.isInherited ? 1 : 0
-        raw.pointee.initial_behavior = .init(rawValue: .init(truncatingIfNeeded: self.initialBehavior.rawValue))
-        raw.pointee.has_completed_task = self.hasCompletedTask ? 1 : 0
-        raw.pointee.is_target_changed = self.isTargetChanged ? 1 : 0
-        if let value = self.notifiedTarget { raw.pointee._notified_target_case.rawValue = 11; raw.pointee.notified_target = writer.textEvenIfEmpty(value) }
-        if let value = self.declinedTarget { raw.pointee._declined_target_case.rawValue = 12; raw.pointee.declined_target = writer.textEvenIfEmpty(value) }
-        raw.pointee.n_used_versions = self.usedVersions.count
-        raw.pointee.used_versions = writer.list(self.usedVersions) { element in writer.textEvenIfEmpty(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.usedVersions.reversed() { writer.text(13, element) }
+        if let value = self.declinedTarget { writer.text(12, value) }
+        if let value = self.notifiedTarget { writer.text(11, value) }
+        if self.isTargetChanged { writer.varint(10, self.isTargetChanged ? 1 : 0) }
+        if self.hasCompletedTask { writer.varint(9, self.hasCompletedTask ? 1 : 0) }
+        if self.initialBehavior.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.initialBehavior.rawValue)) }
+        if self.isInherited { writer.varint(7, self.isInherited ? 1 : 0) }
+        if !self.nextVersion.isEmpty { writer.text(6, self.nextVersion) }
+        if self.isMoving { writer.varint(5, self.isMoving ? 1 : 0) }
+        if !self.taskVersion.isEmpty { writer.text(4, self.taskVersion) }
+        if let value = self.forced { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.version.isEmpty { writer.text(2, self.version) }
+        if self.behavior.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.behavior.rawValue)) }
     }
 }

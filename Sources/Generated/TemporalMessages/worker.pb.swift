@@ -31,7 +31,7 @@ extension Temporal.WorkerHostInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -40,10 +40,10 @@ extension Temporal.WorkerHostInfo: ProtobufMessage {
             workerGroupingKey: try FieldReader.text(raw.pointee.worker_grouping_key, "temporal.api.worker.v1.WorkerHostInfo.worker_grouping_key"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.host_name = writer.text(self.hostName)
-        raw.pointee.process_id = writer.text(self.processID)
-        raw.pointee.worker_grouping_key = writer.text(self.workerGroupingKey)
+    public func write(to writer: inout FieldWriter) {
+        if !self.workerGroupingKey.isEmpty { writer.text(5, self.workerGroupingKey) }
+        if !self.processID.isEmpty { writer.text(2, self.processID) }
+        if !self.hostName.isEmpty { writer.text(1, self.hostName) }
     }
 }
 
@@ -91,7 +91,7 @@ extension Temporal.WorkerHeartbeat: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -109,21 +109,19 @@ extension Temporal.WorkerHeartbeat: ProtobufMessage {
             drivers: try FieldReader.list(raw.pointee.n_drivers, raw.pointee.drivers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
-        raw.pointee.worker_identity = writer.text(self.workerIdentity)
-        raw.pointee.host_info = writer.message(self.hostInfo)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.deployment_version = writer.bytes(self.deploymentVersion)
-        raw.pointee.sdk_name = writer.text(self.sdkName)
-        raw.pointee.sdk_version = writer.text(self.sdkVersion)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.start_time = writer.message(self.startTime)
-        raw.pointee.heartbeat_time = writer.message(self.heartbeatTime)
-        raw.pointee.n_plugins = self.plugins.count
-        raw.pointee.plugins = writer.list(self.plugins) { element in writer.bytes(element) }
-        raw.pointee.n_drivers = self.drivers.count
-        raw.pointee.drivers = writer.list(self.drivers) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.drivers.reversed() { writer.bytes(24, element) }
+        for element in self.plugins.reversed() { writer.bytes(23, element) }
+        if let value = self.heartbeatTime { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if !self.sdkVersion.isEmpty { writer.text(7, self.sdkVersion) }
+        if !self.sdkName.isEmpty { writer.text(6, self.sdkName) }
+        if !self.deploymentVersion.isEmpty { writer.bytes(5, self.deploymentVersion) }
+        if !self.taskQueue.isEmpty { writer.text(4, self.taskQueue) }
+        if let value = self.hostInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.workerIdentity.isEmpty { writer.text(2, self.workerIdentity) }
+        if !self.workerInstanceKey.isEmpty { writer.text(1, self.workerInstanceKey) }
     }
 }
 
@@ -148,15 +146,15 @@ extension Temporal.WorkerInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             workerHeartbeat: FieldReader.bytes(raw.pointee.worker_heartbeat))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.worker_heartbeat = writer.bytes(self.workerHeartbeat)
+    public func write(to writer: inout FieldWriter) {
+        if !self.workerHeartbeat.isEmpty { writer.bytes(1, self.workerHeartbeat) }
     }
 }
 
@@ -205,7 +203,7 @@ extension Temporal.WorkerListInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -224,21 +222,19 @@ extension Temporal.WorkerListInfo: ProtobufMessage {
             drivers: try FieldReader.list(raw.pointee.n_drivers, raw.pointee.drivers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
-        raw.pointee.worker_identity = writer.text(self.workerIdentity)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.deployment_version = writer.bytes(self.deploymentVersion)
-        raw.pointee.sdk_name = writer.text(self.sdkName)
-        raw.pointee.sdk_version = writer.text(self.sdkVersion)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.start_time = writer.message(self.startTime)
-        raw.pointee.host_name = writer.text(self.hostName)
-        raw.pointee.worker_grouping_key = writer.text(self.workerGroupingKey)
-        raw.pointee.process_id = writer.text(self.processID)
-        raw.pointee.n_plugins = self.plugins.count
-        raw.pointee.plugins = writer.list(self.plugins) { element in writer.bytes(element) }
-        raw.pointee.n_drivers = self.drivers.count
-        raw.pointee.drivers = writer.list(self.drivers) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.drivers.reversed() { writer.bytes(13, element) }
+        for element in self.plugins.reversed() { writer.bytes(12, element) }
+        if !self.processID.isEmpty { writer.text(11, self.processID) }
+        if !self.workerGroupingKey.isEmpty { writer.text(10, self.workerGroupingKey) }
+        if !self.hostName.isEmpty { writer.text(9, self.hostName) }
+        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if self.status.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if !self.sdkVersion.isEmpty { writer.text(6, self.sdkVersion) }
+        if !self.sdkName.isEmpty { writer.text(5, self.sdkName) }
+        if !self.deploymentVersion.isEmpty { writer.bytes(4, self.deploymentVersion) }
+        if !self.taskQueue.isEmpty { writer.text(3, self.taskQueue) }
+        if !self.workerIdentity.isEmpty { writer.text(2, self.workerIdentity) }
+        if !self.workerInstanceKey.isEmpty { writer.text(1, self.workerInstanceKey) }
     }
 }

@@ -94,7 +94,7 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -122,31 +122,29 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
             workerDeploymentName: try FieldReader.text(raw.pointee.worker_deployment_name, "temporal.api.workflow.v1.WorkflowExecutionInfo.worker_deployment_name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.type = writer.message(self.type)
-        raw.pointee.start_time = writer.message(self.startTime)
-        raw.pointee.close_time = writer.message(self.closeTime)
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.history_length = self.historyLength
-        raw.pointee.parent_namespace_id = writer.text(self.parentNamespaceID)
-        raw.pointee.parent_execution = writer.message(self.parentExecution)
-        raw.pointee.execution_time = writer.message(self.executionTime)
-        raw.pointee.memo = writer.bytes(self.memo)
-        raw.pointee._memo_case.rawValue = 10
-        raw.pointee.search_attributes = writer.bytes(self.searchAttributes)
-        raw.pointee._search_attributes_case.rawValue = 11
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.state_transition_count = self.stateTransitionCount
-        raw.pointee.history_size_bytes = self.historySizeBytes
-        raw.pointee.most_recent_worker_version_stamp = writer.message(self.mostRecentWorkerVersionStamp)
-        raw.pointee.execution_duration = writer.message(self.executionDuration)
-        raw.pointee.root_execution = writer.message(self.rootExecution)
-        raw.pointee.first_run_id = writer.text(self.firstRunID)
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.auto_reset_points = writer.message(self.autoResetPoints)
-        raw.pointee.versioning_info = writer.bytes(self.versioningInfo)
-        raw.pointee.worker_deployment_name = writer.text(self.workerDeploymentName)
+    public func write(to writer: inout FieldWriter) {
+        if !self.priority.isEmpty { writer.bytes(24, self.priority) }
+        if !self.workerDeploymentName.isEmpty { writer.text(23, self.workerDeploymentName) }
+        if !self.versioningInfo.isEmpty { writer.bytes(22, self.versioningInfo) }
+        if !self.firstRunID.isEmpty { writer.text(21, self.firstRunID) }
+        if let value = self.rootExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) } }
+        if let value = self.executionDuration { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if let value = self.mostRecentWorkerVersionStamp { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
+        if self.historySizeBytes != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.historySizeBytes)) }
+        if self.stateTransitionCount != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.stateTransitionCount)) }
+        if !self.taskQueue.isEmpty { writer.text(13, self.taskQueue) }
+        if let value = self.autoResetPoints { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        writer.bytes(11, self.searchAttributes)
+        writer.bytes(10, self.memo)
+        if let value = self.executionTime { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.parentExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if !self.parentNamespaceID.isEmpty { writer.text(7, self.parentNamespaceID) }
+        if self.historyLength != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.historyLength)) }
+        if self.status.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.type { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -185,7 +183,7 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -199,16 +197,15 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.execution_expiration_time = writer.message(self.executionExpirationTime)
-        raw.pointee.run_expiration_time = writer.message(self.runExpirationTime)
-        raw.pointee.cancel_requested = self.cancelRequested ? 1 : 0
-        raw.pointee.original_start_time = writer.message(self.originalStartTime)
-        raw.pointee.reset_run_id = writer.text(self.resetRunID)
-        raw.pointee.n_request_id_infos = self.requestIDInfos.count
-        raw.pointee.request_id_infos = writer.map(self.requestIDInfos, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflow__v1__workflow_execution_extended_info__request_id_infos_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
-        raw.pointee.pause_info = writer.message(self.pauseInfo)
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(10, self.propagatedNexusSerializationContext) }
+        if let value = self.pauseInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if !self.requestIDInfos.isEmpty { for (key, element) in FieldWriter.descending(self.requestIDInfos) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(7, since: entry) } }
+        if !self.resetRunID.isEmpty { writer.text(6, self.resetRunID) }
+        if let value = self.originalStartTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.cancelRequested { writer.varint(3, self.cancelRequested ? 1 : 0) }
+        if let value = self.runExpirationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.executionExpirationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -237,7 +234,7 @@ extension Temporal.WorkflowExecutionPauseInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -246,10 +243,10 @@ extension Temporal.WorkflowExecutionPauseInfo: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflow.v1.WorkflowExecutionPauseInfo.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.paused_time = writer.message(self.pausedTime)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if let value = self.pausedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -289,7 +286,7 @@ extension Temporal.VersioningOverride: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -299,11 +296,16 @@ extension Temporal.VersioningOverride: ProtobufMessage {
             pinnedVersion: try FieldReader.text(raw.pointee.pinned_version, "temporal.api.workflow.v1.VersioningOverride.pinned_version"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.override?.store(in: raw, writer)
-        raw.pointee.behavior = .init(rawValue: .init(truncatingIfNeeded: self.behavior.rawValue))
-        raw.pointee.deployment = writer.message(self.deployment)
-        raw.pointee.pinned_version = writer.text(self.pinnedVersion)
+    public func write(to writer: inout FieldWriter) {
+        if !self.pinnedVersion.isEmpty { writer.text(9, self.pinnedVersion) }
+        switch self.override {
+        case .oneTime(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .autoUpgrade(let value)?: writer.varint(4, value ? 1 : 0)
+        case .pinned(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
+        default: break
+        }
+        if let value = self.deployment { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.behavior.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.behavior.rawValue)) }
     }
 }
 
@@ -314,20 +316,6 @@ extension Temporal.VersioningOverride.Override {
         case 4: .autoUpgrade(raw.pointee.auto_upgrade != 0)
         case 5: .oneTime(try FieldReader.present(raw.pointee.one_time, "temporal.api.workflow.v1.VersioningOverride.one_time"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.VersioningOverride.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .pinned(let value):
-            raw.pointee.override_case.rawValue = 3
-            raw.pointee.pinned = writer.present(value)
-        case .autoUpgrade(let value):
-            raw.pointee.override_case.rawValue = 4
-            raw.pointee.auto_upgrade = value ? 1 : 0
-        case .oneTime(let value):
-            raw.pointee.override_case.rawValue = 5
-            raw.pointee.one_time = writer.present(value)
         }
     }
 }
@@ -354,9 +342,9 @@ extension Temporal.VersioningOverride.PinnedOverride: ProtobufMapped {
             version: try FieldReader.message(raw.pointee.version))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.behavior = .init(rawValue: .init(truncatingIfNeeded: self.behavior.rawValue))
-        raw.pointee.version = writer.message(self.version)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.version { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.behavior.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.behavior.rawValue)) }
     }
 }
 
@@ -379,8 +367,8 @@ extension Temporal.VersioningOverride.OneTimeOverride: ProtobufMapped {
             targetDeploymentVersion: try FieldReader.message(raw.pointee.target_deployment_version))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.target_deployment_version = writer.message(self.targetDeploymentVersion)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.targetDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -415,7 +403,7 @@ extension Temporal.WorkflowExecutionVersioningInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -427,13 +415,13 @@ extension Temporal.WorkflowExecutionVersioningInfo: ProtobufMessage {
             continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.continue_as_new_initial_versioning_behavior.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.behavior = .init(rawValue: .init(truncatingIfNeeded: self.behavior.rawValue))
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
-        raw.pointee.versioning_override = writer.message(self.versioningOverride)
-        raw.pointee.version_transition = writer.message(self.versionTransition)
-        raw.pointee.continue_as_new_initial_versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.continueAsNewInitialVersioningBehavior.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.continueAsNewInitialVersioningBehavior.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.continueAsNewInitialVersioningBehavior.rawValue)) }
+        if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.versionTransition { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.version.isEmpty { writer.text(5, self.version) }
+        if let value = self.versioningOverride { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.behavior.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.behavior.rawValue)) }
     }
 }
 
@@ -460,7 +448,7 @@ extension Temporal.DeploymentVersionTransition: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -468,9 +456,9 @@ extension Temporal.DeploymentVersionTransition: ProtobufMessage {
             deploymentVersion: try FieldReader.message(raw.pointee.deployment_version))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.version = writer.text(self.version)
-        raw.pointee.deployment_version = writer.message(self.deploymentVersion)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.version.isEmpty { writer.text(1, self.version) }
     }
 }
 
@@ -497,7 +485,7 @@ extension Temporal.WorkflowExecutionOptions: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -505,9 +493,9 @@ extension Temporal.WorkflowExecutionOptions: ProtobufMessage {
             priority: FieldReader.bytes(raw.pointee.priority))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
-        raw.pointee.priority = writer.bytes(self.priority)
+    public func write(to writer: inout FieldWriter) {
+        if !self.priority.isEmpty { writer.bytes(2, self.priority) }
+        if !self.versioningOverride.isEmpty { writer.bytes(1, self.versioningOverride) }
     }
 }
 
@@ -539,15 +527,19 @@ extension Temporal.PostResetOperation: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             variant: try Variant.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.variant?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.variant {
+        case .updateWorkflowOptions(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .signalWorkflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -557,17 +549,6 @@ extension Temporal.PostResetOperation.Variant {
         case 1: .signalWorkflow(try FieldReader.present(raw.pointee.signal_workflow, "temporal.api.workflow.v1.PostResetOperation.signal_workflow"))
         case 2: .updateWorkflowOptions(try FieldReader.present(raw.pointee.update_workflow_options, "temporal.api.workflow.v1.PostResetOperation.update_workflow_options"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.PostResetOperation.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .signalWorkflow(let value):
-            raw.pointee.variant_case.rawValue = 1
-            raw.pointee.signal_workflow = writer.present(value)
-        case .updateWorkflowOptions(let value):
-            raw.pointee.variant_case.rawValue = 2
-            raw.pointee.update_workflow_options = writer.present(value)
         }
     }
 }
@@ -600,12 +581,11 @@ extension Temporal.PostResetOperation.SignalWorkflow: ProtobufMapped {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.signal_name = writer.text(self.signalName)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { writer.bytes(4, element) }
+        if !self.header.isEmpty { writer.bytes(3, self.header) }
+        if !self.input.isEmpty { writer.bytes(2, self.input) }
+        if !self.signalName.isEmpty { writer.text(1, self.signalName) }
     }
 }
 
@@ -631,9 +611,9 @@ extension Temporal.PostResetOperation.UpdateWorkflowOptions: ProtobufMapped {
             updateMask: try FieldReader.message(raw.pointee.update_mask))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_execution_options = writer.message(self.workflowExecutionOptions)
-        raw.pointee.update_mask = writer.message(self.updateMask)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.workflowExecutionOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -666,7 +646,7 @@ extension Temporal.WorkflowExecutionConfig: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -677,12 +657,12 @@ extension Temporal.WorkflowExecutionConfig: ProtobufMessage {
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.workflow_execution_timeout = writer.message(self.workflowExecutionTimeout)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.default_workflow_task_timeout = writer.message(self.defaultWorkflowTaskTimeout)
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
+    public func write(to writer: inout FieldWriter) {
+        if !self.userMetadata.isEmpty { writer.bytes(5, self.userMetadata) }
+        if let value = self.defaultWorkflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowExecutionTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -715,7 +695,7 @@ extension Temporal.PendingWorkflowTaskInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -726,12 +706,12 @@ extension Temporal.PendingWorkflowTaskInfo: ProtobufMessage {
             attempt: raw.pointee.attempt)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.scheduled_time = writer.message(self.scheduledTime)
-        raw.pointee.original_scheduled_time = writer.message(self.originalScheduledTime)
-        raw.pointee.started_time = writer.message(self.startedTime)
-        raw.pointee.attempt = self.attempt
+    public func write(to writer: inout FieldWriter) {
+        if self.attempt != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.attempt)) }
+        if let value = self.startedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.originalScheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.scheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if self.state.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.state.rawValue)) }
     }
 }
 
@@ -764,7 +744,7 @@ extension Temporal.PendingChildExecutionInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -775,12 +755,12 @@ extension Temporal.PendingChildExecutionInfo: ProtobufMessage {
             parentClosePolicy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_close_policy.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.workflow_type_name = writer.text(self.workflowTypeName)
-        raw.pointee.initiated_id = self.initiatedID
-        raw.pointee.parent_close_policy = .init(rawValue: .init(truncatingIfNeeded: self.parentClosePolicy.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.parentClosePolicy.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.parentClosePolicy.rawValue)) }
+        if self.initiatedID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.initiatedID)) }
+        if !self.workflowTypeName.isEmpty { writer.text(3, self.workflowTypeName) }
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }
 
@@ -841,7 +821,7 @@ extension Temporal.PendingActivityInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -866,26 +846,26 @@ extension Temporal.PendingActivityInfo: ProtobufMessage {
             activityOptions: try FieldReader.message(raw.pointee.activity_options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.activity_type = writer.message(self.activityType)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.heartbeat_details = writer.bytes(self.heartbeatDetails)
-        raw.pointee.last_heartbeat_time = writer.message(self.lastHeartbeatTime)
-        raw.pointee.last_started_time = writer.message(self.lastStartedTime)
-        raw.pointee.attempt = self.attempt
-        raw.pointee.maximum_attempts = self.maximumAttempts
-        raw.pointee.scheduled_time = writer.message(self.scheduledTime)
-        raw.pointee.expiration_time = writer.message(self.expirationTime)
-        raw.pointee.last_failure = writer.bytes(self.lastFailure)
-        raw.pointee.last_worker_identity = writer.text(self.lastWorkerIdentity)
-        raw.pointee.current_retry_interval = writer.message(self.currentRetryInterval)
-        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
-        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
-        raw.pointee.paused = self.paused ? 1 : 0
-        if let value = self.priority { raw.pointee._priority_case.rawValue = 22; raw.pointee.priority = writer.bytes(value) }
-        raw.pointee.pause_info = writer.message(self.pauseInfo)
-        raw.pointee.activity_options = writer.message(self.activityOptions)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(24, since: mark) } }
+        if let value = self.pauseInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(23, since: mark) } }
+        if let value = self.priority { writer.bytes(22, value) }
+        if self.paused { writer.varint(19, self.paused ? 1 : 0) }
+        if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) } }
+        if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if let value = self.currentRetryInterval { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
+        if !self.lastWorkerIdentity.isEmpty { writer.text(12, self.lastWorkerIdentity) }
+        if !self.lastFailure.isEmpty { writer.bytes(11, self.lastFailure) }
+        if let value = self.expirationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if let value = self.scheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if self.maximumAttempts != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.maximumAttempts)) }
+        if self.attempt != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.attempt)) }
+        if let value = self.lastStartedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.lastHeartbeatTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.heartbeatDetails.isEmpty { writer.bytes(4, self.heartbeatDetails) }
+        if self.state.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if let value = self.activityType { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.activityID.isEmpty { writer.text(1, self.activityID) }
     }
 }
 
@@ -917,9 +897,12 @@ extension Temporal.PendingActivityInfo.PauseInfo: ProtobufMapped {
             pausedBy: try PausedBy.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.pause_time = writer.message(self.pauseTime)
-        self.pausedBy?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.pausedBy {
+        case .manual(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        default: break
+        }
+        if let value = self.pauseTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -928,14 +911,6 @@ extension Temporal.PendingActivityInfo.PauseInfo.PausedBy {
         switch raw.pointee.paused_by_case.rawValue {
         case 2: .manual(try FieldReader.present(raw.pointee.manual, "temporal.api.workflow.v1.PendingActivityInfo.PauseInfo.manual"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.PendingActivityInfo.PauseInfo.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .manual(let value):
-            raw.pointee.paused_by_case.rawValue = 2
-            raw.pointee.manual = writer.present(value)
         }
     }
 }
@@ -962,9 +937,9 @@ extension Temporal.PendingActivityInfo.PauseInfo.Manual: ProtobufMapped {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflow.v1.PendingActivityInfo.PauseInfo.Manual.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
 }
 
@@ -1005,7 +980,7 @@ extension Temporal.CallbackInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1020,16 +995,16 @@ extension Temporal.CallbackInfo: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflow.v1.CallbackInfo.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.callback = writer.message(self.callback)
-        raw.pointee.trigger = writer.message(self.trigger)
-        raw.pointee.registration_time = writer.message(self.registrationTime)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.attempt = self.attempt
-        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
-        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
-        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(10, self.requestID) }
+        if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if !self.lastAttemptFailure.isEmpty { writer.bytes(7, self.lastAttemptFailure) }
+        if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if self.attempt != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.state.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if let value = self.registrationTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.trigger { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.callback { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1048,7 +1023,7 @@ extension Temporal.CallbackInfo.WorkflowClosed: ProtobufMapped {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -1071,8 +1046,8 @@ extension Temporal.CallbackInfo.UpdateWorkflowExecutionCompleted: ProtobufMapped
             updateID: try FieldReader.text(raw.pointee.update_id, "temporal.api.workflow.v1.CallbackInfo.UpdateWorkflowExecutionCompleted.update_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.update_id = writer.text(self.updateID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.updateID.isEmpty { writer.text(1, self.updateID) }
     }
 }
 
@@ -1102,8 +1077,12 @@ extension Temporal.CallbackInfo.Trigger: ProtobufMapped {
             variant: try Variant.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.variant?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.variant {
+        case .updateWorkflowExecutionCompleted(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .workflowClosed(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -1113,17 +1092,6 @@ extension Temporal.CallbackInfo.Trigger.Variant {
         case 1: .workflowClosed(try FieldReader.present(raw.pointee.workflow_closed, "temporal.api.workflow.v1.CallbackInfo.Trigger.workflow_closed"))
         case 2: .updateWorkflowExecutionCompleted(try FieldReader.present(raw.pointee.update_workflow_execution_completed, "temporal.api.workflow.v1.CallbackInfo.Trigger.update_workflow_execution_completed"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.CallbackInfo.Trigger.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .workflowClosed(let value):
-            raw.pointee.variant_case.rawValue = 1
-            raw.pointee.workflow_closed = writer.present(value)
-        case .updateWorkflowExecutionCompleted(let value):
-            raw.pointee.variant_case.rawValue = 2
-            raw.pointee.update_workflow_execution_completed = writer.present(value)
         }
     }
 }
@@ -1179,7 +1147,7 @@ extension Temporal.PendingNexusOperationInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1201,23 +1169,23 @@ extension Temporal.PendingNexusOperationInfo: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.endpoint = writer.text(self.endpoint)
-        raw.pointee.service = writer.text(self.service)
-        raw.pointee.operation = writer.text(self.operation)
-        raw.pointee.operation_id = writer.text(self.operationID)
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.scheduled_time = writer.message(self.scheduledTime)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.attempt = self.attempt
-        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
-        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
-        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
-        raw.pointee.cancellation_info = writer.message(self.cancellationInfo)
-        raw.pointee.scheduled_event_id = self.scheduledEventID
-        raw.pointee.operation_token = writer.text(self.operationToken)
-        raw.pointee.schedule_to_start_timeout = writer.message(self.scheduleToStartTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
+        if !self.operationToken.isEmpty { writer.text(15, self.operationToken) }
+        if self.scheduledEventID != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if let value = self.cancellationInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if !self.lastAttemptFailure.isEmpty { writer.bytes(10, self.lastAttemptFailure) }
+        if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if self.attempt != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.state.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if let value = self.scheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.operationID.isEmpty { writer.text(4, self.operationID) }
+        if !self.operation.isEmpty { writer.text(3, self.operation) }
+        if !self.service.isEmpty { writer.text(2, self.service) }
+        if !self.endpoint.isEmpty { writer.text(1, self.endpoint) }
     }
 }
 
@@ -1252,7 +1220,7 @@ extension Temporal.NexusOperationCancellationInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1264,13 +1232,13 @@ extension Temporal.NexusOperationCancellationInfo: ProtobufMessage {
             nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.requested_time = writer.message(self.requestedTime)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.attempt = self.attempt
-        raw.pointee.last_attempt_complete_time = writer.message(self.lastAttemptCompleteTime)
-        raw.pointee.last_attempt_failure = writer.bytes(self.lastAttemptFailure)
-        raw.pointee.next_attempt_schedule_time = writer.message(self.nextAttemptScheduleTime)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.lastAttemptFailure.isEmpty { writer.bytes(5, self.lastAttemptFailure) }
+        if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if let value = self.requestedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1299,7 +1267,7 @@ extension Temporal.OnConflictOptions: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1308,10 +1276,10 @@ extension Temporal.OnConflictOptions: ProtobufMessage {
             attachCompletionCallbacks: raw.pointee.attach_completion_callbacks != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.attach_request_id = self.attachRequestID ? 1 : 0
-        raw.pointee.attach_links = self.attachLinks ? 1 : 0
-        raw.pointee.attach_completion_callbacks = self.attachCompletionCallbacks ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.attachLinks { writer.varint(3, self.attachLinks ? 1 : 0) }
+        if self.attachCompletionCallbacks { writer.varint(2, self.attachCompletionCallbacks ? 1 : 0) }
+        if self.attachRequestID { writer.varint(1, self.attachRequestID ? 1 : 0) }
     }
 }
 
@@ -1340,7 +1308,7 @@ extension Temporal.RequestIdInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1349,10 +1317,10 @@ extension Temporal.RequestIdInfo: ProtobufMessage {
             buffered: raw.pointee.buffered != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.event_type = .init(rawValue: .init(truncatingIfNeeded: self.eventType.rawValue))
-        raw.pointee.event_id = self.eventID
-        raw.pointee.buffered = self.buffered ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.buffered { writer.varint(3, self.buffered ? 1 : 0) }
+        if self.eventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventID)) }
+        if self.eventType.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.eventType.rawValue)) }
     }
 }
 
@@ -1377,16 +1345,15 @@ extension Temporal.ResetPoints: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             points: try FieldReader.list(raw.pointee.n_points, raw.pointee.points) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflow.v1.ResetPoints.points") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_points = self.points.count
-        raw.pointee.points = writer.list(self.points) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.points.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1419,7 +1386,7 @@ extension Temporal.ResetPointInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1430,12 +1397,12 @@ extension Temporal.ResetPointInfo: ProtobufMessage {
             buildID: try FieldReader.text(raw.pointee.build_id, "temporal.api.workflow.v1.ResetPointInfo.build_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.first_workflow_task_completed_id = self.firstWorkflowTaskCompletedID
-        raw.pointee.create_time = writer.message(self.createTime)
-        raw.pointee.resettable = self.resettable ? 1 : 0
-        raw.pointee.build_id = writer.text(self.buildID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.buildID.isEmpty { writer.text(7, self.buildID) }
+        if self.resettable { writer.varint(6, self.resettable ? 1 : 0) }
+        if let value = self.createTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.firstWorkflowTaskCompletedID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.firstWorkflowTaskCompletedID)) }
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
     }
 }
 
@@ -1491,7 +1458,7 @@ extension Temporal.NewWorkflowExecutionInfo: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1513,22 +1480,22 @@ extension Temporal.NewWorkflowExecutionInfo: ProtobufMessage {
             versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.workflow_execution_timeout = writer.message(self.workflowExecutionTimeout)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
-        raw.pointee.workflow_id_reuse_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue))
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        if let value = self.header { raw.pointee._header_case.rawValue = 13; raw.pointee.header = writer.bytes(value) }
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
+    public func write(to writer: inout FieldWriter) {
+        if !self.priority.isEmpty { writer.bytes(16, self.priority) }
+        if !self.versioningOverride.isEmpty { writer.bytes(15, self.versioningOverride) }
+        if !self.userMetadata.isEmpty { writer.bytes(14, self.userMetadata) }
+        if let value = self.header { writer.bytes(13, value) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if !self.cronSchedule.isEmpty { writer.text(10, self.cronSchedule) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if self.workflowIDReusePolicy.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue)) }
+        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.workflowExecutionTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(4, self.input) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
 }

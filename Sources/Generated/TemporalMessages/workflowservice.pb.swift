@@ -24,13 +24,13 @@ extension Temporal.GetSystemInfoRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -57,7 +57,7 @@ extension Temporal.GetSystemInfoResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -65,9 +65,9 @@ extension Temporal.GetSystemInfoResponse: ProtobufMessage {
             capabilities: try FieldReader.message(raw.pointee.capabilities))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.server_version = writer.text(self.serverVersion)
-        raw.pointee.capabilities = writer.message(self.capabilities)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.capabilities { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.serverVersion.isEmpty { writer.text(1, self.serverVersion) }
     }
 }
 
@@ -120,18 +120,18 @@ extension Temporal.GetSystemInfoResponse.Capabilities: ProtobufMapped {
             nexus: raw.pointee.nexus != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.signal_and_query_header = self.signalAndQueryHeader ? 1 : 0
-        raw.pointee.internal_error_differentiation = self.internalErrorDifferentiation ? 1 : 0
-        raw.pointee.activity_failure_include_heartbeat = self.activityFailureIncludeHeartbeat ? 1 : 0
-        raw.pointee.supports_schedules = self.supportsSchedules ? 1 : 0
-        raw.pointee.encoded_failure_attributes = self.encodedFailureAttributes ? 1 : 0
-        raw.pointee.build_id_based_versioning = self.buildIDBasedVersioning ? 1 : 0
-        raw.pointee.upsert_memo = self.upsertMemo ? 1 : 0
-        raw.pointee.eager_workflow_start = self.eagerWorkflowStart ? 1 : 0
-        raw.pointee.sdk_metadata = self.sdkMetadata ? 1 : 0
-        raw.pointee.count_group_by_execution_status = self.countGroupByExecutionStatus ? 1 : 0
-        raw.pointee.nexus = self.nexus ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.nexus { writer.varint(11, self.nexus ? 1 : 0) }
+        if self.countGroupByExecutionStatus { writer.varint(10, self.countGroupByExecutionStatus ? 1 : 0) }
+        if self.sdkMetadata { writer.varint(9, self.sdkMetadata ? 1 : 0) }
+        if self.eagerWorkflowStart { writer.varint(8, self.eagerWorkflowStart ? 1 : 0) }
+        if self.upsertMemo { writer.varint(7, self.upsertMemo ? 1 : 0) }
+        if self.buildIDBasedVersioning { writer.varint(6, self.buildIDBasedVersioning ? 1 : 0) }
+        if self.encodedFailureAttributes { writer.varint(5, self.encodedFailureAttributes ? 1 : 0) }
+        if self.supportsSchedules { writer.varint(4, self.supportsSchedules ? 1 : 0) }
+        if self.activityFailureIncludeHeartbeat { writer.varint(3, self.activityFailureIncludeHeartbeat ? 1 : 0) }
+        if self.internalErrorDifferentiation { writer.varint(2, self.internalErrorDifferentiation ? 1 : 0) }
+        if self.signalAndQueryHeader { writer.varint(1, self.signalAndQueryHeader ? 1 : 0) }
     }
 }
 
@@ -153,13 +153,13 @@ extension Temporal.GetClusterInfoRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -196,7 +196,7 @@ extension Temporal.GetClusterInfoResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -209,15 +209,14 @@ extension Temporal.GetClusterInfoResponse: ProtobufMessage {
             visibilityStore: try FieldReader.text(raw.pointee.visibility_store, "temporal.api.workflowservice.v1.GetClusterInfoResponse.visibility_store"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_supported_clients = self.supportedClients.count
-        raw.pointee.supported_clients = writer.map(self.supportedClients, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__get_cluster_info_response__supported_clients_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.server_version = writer.text(self.serverVersion)
-        raw.pointee.cluster_id = writer.text(self.clusterID)
-        raw.pointee.cluster_name = writer.text(self.clusterName)
-        raw.pointee.history_shard_count = self.historyShardCount
-        raw.pointee.persistence_store = writer.text(self.persistenceStore)
-        raw.pointee.visibility_store = writer.text(self.visibilityStore)
+    public func write(to writer: inout FieldWriter) {
+        if !self.visibilityStore.isEmpty { writer.text(8, self.visibilityStore) }
+        if !self.persistenceStore.isEmpty { writer.text(7, self.persistenceStore) }
+        if self.historyShardCount != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.historyShardCount)) }
+        if !self.clusterName.isEmpty { writer.text(5, self.clusterName) }
+        if !self.clusterID.isEmpty { writer.text(3, self.clusterID) }
+        if !self.serverVersion.isEmpty { writer.text(2, self.serverVersion) }
+        if !self.supportedClients.isEmpty { for (key, element) in FieldWriter.descending(self.supportedClients) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -244,7 +243,7 @@ extension Temporal.DescribeNamespaceRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -252,9 +251,9 @@ extension Temporal.DescribeNamespaceRequest: ProtobufMessage {
             id: try FieldReader.text(raw.pointee.id, "temporal.api.workflowservice.v1.DescribeNamespaceRequest.id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.id = writer.text(self.id)
+    public func write(to writer: inout FieldWriter) {
+        if !self.id.isEmpty { writer.text(2, self.id) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -285,7 +284,7 @@ extension Temporal.DescribeNamespaceResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -295,11 +294,11 @@ extension Temporal.DescribeNamespaceResponse: ProtobufMessage {
             isGlobalNamespace: raw.pointee.is_global_namespace != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_info = writer.message(self.namespaceInfo)
-        raw.pointee.config = writer.message(self.config)
-        raw.pointee.replication_config = writer.message(self.replicationConfig)
-        raw.pointee.is_global_namespace = self.isGlobalNamespace ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.isGlobalNamespace { writer.varint(5, self.isGlobalNamespace ? 1 : 0) }
+        if let value = self.replicationConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.config { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.namespaceInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -326,7 +325,7 @@ extension Temporal.ListNamespacesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -334,9 +333,9 @@ extension Temporal.ListNamespacesRequest: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.pageSize)) }
     }
 }
 
@@ -363,7 +362,7 @@ extension Temporal.ListNamespacesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -371,10 +370,9 @@ extension Temporal.ListNamespacesResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_namespaces = self.namespaces.count
-        raw.pointee.namespaces = writer.list(self.namespaces) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -415,7 +413,7 @@ extension Temporal.RegisterNamespaceRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -430,18 +428,16 @@ extension Temporal.RegisterNamespaceRequest: ProtobufMessage {
             visibilityArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.visibility_archival_state.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.description = writer.text(self.description)
-        raw.pointee.owner_email = writer.text(self.ownerEmail)
-        raw.pointee.workflow_execution_retention_period = writer.message(self.workflowExecutionRetentionPeriod)
-        raw.pointee.n_clusters = self.clusters.count
-        raw.pointee.clusters = writer.list(self.clusters) { element in writer.present(element) }
-        raw.pointee.active_cluster_name = writer.text(self.activeClusterName)
-        raw.pointee.n_data = self.data.count
-        raw.pointee.data = writer.map(self.data, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__register_namespace_request__data_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.history_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.historyArchivalState.rawValue))
-        raw.pointee.visibility_archival_state = .init(rawValue: .init(truncatingIfNeeded: self.visibilityArchivalState.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.visibilityArchivalState.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.visibilityArchivalState.rawValue)) }
+        if self.historyArchivalState.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.historyArchivalState.rawValue)) }
+        if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(7, since: entry) } }
+        if !self.activeClusterName.isEmpty { writer.text(6, self.activeClusterName) }
+        for element in self.clusters.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.workflowExecutionRetentionPeriod { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.ownerEmail.isEmpty { writer.text(3, self.ownerEmail) }
+        if !self.description.isEmpty { writer.text(2, self.description) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -463,13 +459,13 @@ extension Temporal.RegisterNamespaceResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -500,7 +496,7 @@ extension Temporal.UpdateNamespaceRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -510,11 +506,11 @@ extension Temporal.UpdateNamespaceRequest: ProtobufMessage {
             replicationConfig: try FieldReader.message(raw.pointee.replication_config))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.update_info = writer.message(self.updateInfo)
-        raw.pointee.config = writer.message(self.config)
-        raw.pointee.replication_config = writer.message(self.replicationConfig)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.replicationConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.config { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.updateInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -543,7 +539,7 @@ extension Temporal.UpdateNamespaceResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -552,10 +548,10 @@ extension Temporal.UpdateNamespaceResponse: ProtobufMessage {
             replicationConfig: try FieldReader.message(raw.pointee.replication_config))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_info = writer.message(self.namespaceInfo)
-        raw.pointee.config = writer.message(self.config)
-        raw.pointee.replication_config = writer.message(self.replicationConfig)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.replicationConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.config { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.namespaceInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -580,15 +576,15 @@ extension Temporal.DeprecateNamespaceRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.DeprecateNamespaceRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -610,13 +606,13 @@ extension Temporal.DeprecateNamespaceResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -643,7 +639,7 @@ extension Temporal.DeleteWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -651,9 +647,9 @@ extension Temporal.DeleteWorkflowExecutionRequest: ProtobufMessage {
             workflowExecution: try FieldReader.message(raw.pointee.workflow_execution))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -675,75 +671,193 @@ extension Temporal.DeleteWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
 extension Temporal {
     public struct StartWorkflowExecutionRequest: ComparedByEncoding {
-        public var namespace: String
-        public var workflowID: String
-        public var workflowType: Temporal.WorkflowType?
-        public var taskQueue: Temporal.TaskQueue?
-        public var input: [UInt8]
-        public var workflowExecutionTimeout: Temporal.Duration?
-        public var workflowRunTimeout: Temporal.Duration?
-        public var workflowTaskTimeout: Temporal.Duration?
-        public var identity: String
-        public var requestID: String
-        public var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
-        public var retryPolicy: Temporal.RetryPolicy?
-        public var cronSchedule: String
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
-        public var header: [UInt8]
-        public var requestEagerExecution: Bool
-        public var workflowStartDelay: Temporal.Duration?
-        public var workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy
-        public var userMetadata: [UInt8]
-        public var priority: [UInt8]
-        public var links: [[UInt8]]
-        public var onConflictOptions: Temporal.OnConflictOptions?
-        public var completionCallbacks: [Temporal.Callback]
-        public var propagatedNexusSerializationContext: [UInt8]
-        public var versioningOverride: [UInt8]
-        public var eagerWorkerDeploymentOptions: [UInt8]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var namespace: String
+            @usableFromInline var workflowID: String
+            @usableFromInline var workflowType: Temporal.WorkflowType?
+            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var input: [UInt8]
+            @usableFromInline var workflowExecutionTimeout: Temporal.Duration?
+            @usableFromInline var workflowRunTimeout: Temporal.Duration?
+            @usableFromInline var workflowTaskTimeout: Temporal.Duration?
+            @usableFromInline var identity: String
+            @usableFromInline var requestID: String
+            @usableFromInline var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
+            @usableFromInline var retryPolicy: Temporal.RetryPolicy?
+            @usableFromInline var cronSchedule: String
+            @usableFromInline var memo: Temporal.Memo?
+            @usableFromInline var searchAttributes: Temporal.SearchAttributes?
+            @usableFromInline var header: [UInt8]
+            @usableFromInline var requestEagerExecution: Bool
+            @usableFromInline var workflowStartDelay: Temporal.Duration?
+            @usableFromInline var workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy
+            @usableFromInline var userMetadata: [UInt8]
+            @usableFromInline var priority: [UInt8]
+            @usableFromInline var links: [[UInt8]]
+            @usableFromInline var onConflictOptions: Temporal.OnConflictOptions?
+            @usableFromInline var completionCallbacks: [Temporal.Callback]
+            @usableFromInline var propagatedNexusSerializationContext: [UInt8]
+            @usableFromInline var versioningOverride: [UInt8]
+            @usableFromInline var eagerWorkerDeploymentOptions: [UInt8]
+            init(namespace: String, workflowID: String, workflowType: Temporal.WorkflowType?, taskQueue: Temporal.TaskQueue?, input: [UInt8], workflowExecutionTimeout: Temporal.Duration?, workflowRunTimeout: Temporal.Duration?, workflowTaskTimeout: Temporal.Duration?, identity: String, requestID: String, workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy, retryPolicy: Temporal.RetryPolicy?, cronSchedule: String, memo: Temporal.Memo?, searchAttributes: Temporal.SearchAttributes?, header: [UInt8], requestEagerExecution: Bool, workflowStartDelay: Temporal.Duration?, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy, userMetadata: [UInt8], priority: [UInt8], links: [[UInt8]], onConflictOptions: Temporal.OnConflictOptions?, completionCallbacks: [Temporal.Callback], propagatedNexusSerializationContext: [UInt8], versioningOverride: [UInt8], eagerWorkerDeploymentOptions: [UInt8]) {
+                self.namespace = namespace
+                self.workflowID = workflowID
+                self.workflowType = workflowType
+                self.taskQueue = taskQueue
+                self.input = input
+                self.workflowExecutionTimeout = workflowExecutionTimeout
+                self.workflowRunTimeout = workflowRunTimeout
+                self.workflowTaskTimeout = workflowTaskTimeout
+                self.identity = identity
+                self.requestID = requestID
+                self.workflowIDReusePolicy = workflowIDReusePolicy
+                self.retryPolicy = retryPolicy
+                self.cronSchedule = cronSchedule
+                self.memo = memo
+                self.searchAttributes = searchAttributes
+                self.header = header
+                self.requestEagerExecution = requestEagerExecution
+                self.workflowStartDelay = workflowStartDelay
+                self.workflowIDConflictPolicy = workflowIDConflictPolicy
+                self.userMetadata = userMetadata
+                self.priority = priority
+                self.links = links
+                self.onConflictOptions = onConflictOptions
+                self.completionCallbacks = completionCallbacks
+                self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
+                self.versioningOverride = versioningOverride
+                self.eagerWorkerDeploymentOptions = eagerWorkerDeploymentOptions
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var namespace: String {
+            _read { yield _fields.namespace }
+            _modify { _own(); yield &_fields.namespace }
+        }
+        @inlinable public var workflowID: String {
+            _read { yield _fields.workflowID }
+            _modify { _own(); yield &_fields.workflowID }
+        }
+        @inlinable public var workflowType: Temporal.WorkflowType? {
+            _read { yield _fields.workflowType }
+            _modify { _own(); yield &_fields.workflowType }
+        }
+        @inlinable public var taskQueue: Temporal.TaskQueue? {
+            _read { yield _fields.taskQueue }
+            _modify { _own(); yield &_fields.taskQueue }
+        }
+        @inlinable public var input: [UInt8] {
+            _read { yield _fields.input }
+            _modify { _own(); yield &_fields.input }
+        }
+        @inlinable public var workflowExecutionTimeout: Temporal.Duration? {
+            _read { yield _fields.workflowExecutionTimeout }
+            _modify { _own(); yield &_fields.workflowExecutionTimeout }
+        }
+        @inlinable public var workflowRunTimeout: Temporal.Duration? {
+            _read { yield _fields.workflowRunTimeout }
+            _modify { _own(); yield &_fields.workflowRunTimeout }
+        }
+        @inlinable public var workflowTaskTimeout: Temporal.Duration? {
+            _read { yield _fields.workflowTaskTimeout }
+            _modify { _own(); yield &_fields.workflowTaskTimeout }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var requestID: String {
+            _read { yield _fields.requestID }
+            _modify { _own(); yield &_fields.requestID }
+        }
+        @inlinable public var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy {
+            _read { yield _fields.workflowIDReusePolicy }
+            _modify { _own(); yield &_fields.workflowIDReusePolicy }
+        }
+        @inlinable public var retryPolicy: Temporal.RetryPolicy? {
+            _read { yield _fields.retryPolicy }
+            _modify { _own(); yield &_fields.retryPolicy }
+        }
+        @inlinable public var cronSchedule: String {
+            _read { yield _fields.cronSchedule }
+            _modify { _own(); yield &_fields.cronSchedule }
+        }
+        @inlinable public var memo: Temporal.Memo? {
+            _read { yield _fields.memo }
+            _modify { _own(); yield &_fields.memo }
+        }
+        @inlinable public var searchAttributes: Temporal.SearchAttributes? {
+            _read { yield _fields.searchAttributes }
+            _modify { _own(); yield &_fields.searchAttributes }
+        }
+        @inlinable public var header: [UInt8] {
+            _read { yield _fields.header }
+            _modify { _own(); yield &_fields.header }
+        }
+        @inlinable public var requestEagerExecution: Bool {
+            _read { yield _fields.requestEagerExecution }
+            _modify { _own(); yield &_fields.requestEagerExecution }
+        }
+        @inlinable public var workflowStartDelay: Temporal.Duration? {
+            _read { yield _fields.workflowStartDelay }
+            _modify { _own(); yield &_fields.workflowStartDelay }
+        }
+        @inlinable public var workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy {
+            _read { yield _fields.workflowIDConflictPolicy }
+            _modify { _own(); yield &_fields.workflowIDConflictPolicy }
+        }
+        @inlinable public var userMetadata: [UInt8] {
+            _read { yield _fields.userMetadata }
+            _modify { _own(); yield &_fields.userMetadata }
+        }
+        @inlinable public var priority: [UInt8] {
+            _read { yield _fields.priority }
+            _modify { _own(); yield &_fields.priority }
+        }
+        @inlinable public var links: [[UInt8]] {
+            _read { yield _fields.links }
+            _modify { _own(); yield &_fields.links }
+        }
+        @inlinable public var onConflictOptions: Temporal.OnConflictOptions? {
+            _read { yield _fields.onConflictOptions }
+            _modify { _own(); yield &_fields.onConflictOptions }
+        }
+        @inlinable public var completionCallbacks: [Temporal.Callback] {
+            _read { yield _fields.completionCallbacks }
+            _modify { _own(); yield &_fields.completionCallbacks }
+        }
+        @inlinable public var propagatedNexusSerializationContext: [UInt8] {
+            _read { yield _fields.propagatedNexusSerializationContext }
+            _modify { _own(); yield &_fields.propagatedNexusSerializationContext }
+        }
+        @inlinable public var versioningOverride: [UInt8] {
+            _read { yield _fields.versioningOverride }
+            _modify { _own(); yield &_fields.versioningOverride }
+        }
+        @inlinable public var eagerWorkerDeploymentOptions: [UInt8] {
+            _read { yield _fields.eagerWorkerDeploymentOptions }
+            _modify { _own(); yield &_fields.eagerWorkerDeploymentOptions }
+        }
 
         public init(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, identity: String = "", requestID: String = "", workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], requestEagerExecution: Bool = false, workflowStartDelay: Temporal.Duration? = nil, workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy = .unspecified, userMetadata: [UInt8] = [], priority: [UInt8] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil, completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = [], versioningOverride: [UInt8] = [], eagerWorkerDeploymentOptions: [UInt8] = []) {
-            self.namespace = namespace
-            self.workflowID = workflowID
-            self.workflowType = workflowType
-            self.taskQueue = taskQueue
-            self.input = input
-            self.workflowExecutionTimeout = workflowExecutionTimeout
-            self.workflowRunTimeout = workflowRunTimeout
-            self.workflowTaskTimeout = workflowTaskTimeout
-            self.identity = identity
-            self.requestID = requestID
-            self.workflowIDReusePolicy = workflowIDReusePolicy
-            self.retryPolicy = retryPolicy
-            self.cronSchedule = cronSchedule
-            self.memo = memo
-            self.searchAttributes = searchAttributes
-            self.header = header
-            self.requestEagerExecution = requestEagerExecution
-            self.workflowStartDelay = workflowStartDelay
-            self.workflowIDConflictPolicy = workflowIDConflictPolicy
-            self.userMetadata = userMetadata
-            self.priority = priority
-            self.links = links
-            self.onConflictOptions = onConflictOptions
-            self.completionCallbacks = completionCallbacks
-            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
-            self.versioningOverride = versioningOverride
-            self.eagerWorkerDeploymentOptions = eagerWorkerDeploymentOptions
+            _fields = Fields(namespace: namespace, workflowID: workflowID, workflowType: workflowType, taskQueue: taskQueue, input: input, workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout, workflowTaskTimeout: workflowTaskTimeout, identity: identity, requestID: requestID, workflowIDReusePolicy: workflowIDReusePolicy, retryPolicy: retryPolicy, cronSchedule: cronSchedule, memo: memo, searchAttributes: searchAttributes, header: header, requestEagerExecution: requestEagerExecution, workflowStartDelay: workflowStartDelay, workflowIDConflictPolicy: workflowIDConflictPolicy, userMetadata: userMetadata, priority: priority, links: links, onConflictOptions: onConflictOptions, completionCallbacks: completionCallbacks, propagatedNexusSerializationContext: propagatedNexusSerializationContext, versioningOverride: versioningOverride, eagerWorkerDeploymentOptions: eagerWorkerDeploymentOptions)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, workflowID: _fields.workflowID, workflowType: _fields.workflowType, taskQueue: _fields.taskQueue, input: _fields.input, workflowExecutionTimeout: _fields.workflowExecutionTimeout, workflowRunTimeout: _fields.workflowRunTimeout, workflowTaskTimeout: _fields.workflowTaskTimeout, identity: _fields.identity, requestID: _fields.requestID, workflowIDReusePolicy: _fields.workflowIDReusePolicy, retryPolicy: _fields.retryPolicy, cronSchedule: _fields.cronSchedule, memo: _fields.memo, searchAttributes: _fields.searchAttributes, header: _fields.header, requestEagerExecution: _fields.requestEagerExecution, workflowStartDelay: _fields.workflowStartDelay, workflowIDConflictPolicy: _fields.workflowIDConflictPolicy, userMetadata: _fields.userMetadata, priority: _fields.priority, links: _fields.links, onConflictOptions: _fields.onConflictOptions, completionCallbacks: _fields.completionCallbacks, propagatedNexusSerializationContext: _fields.propagatedNexusSerializationContext, versioningOverride: _fields.versioningOverride, eagerWorkerDeploymentOptions: _fields.eagerWorkerDeploymentOptions) }
     }
 }
 
@@ -758,7 +872,7 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -791,36 +905,34 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
             eagerWorkerDeploymentOptions: FieldReader.bytes(raw.pointee.eager_worker_deployment_options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.workflow_execution_timeout = writer.message(self.workflowExecutionTimeout)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.workflow_id_reuse_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue))
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.request_eager_execution = self.requestEagerExecution ? 1 : 0
-        raw.pointee.workflow_start_delay = writer.message(self.workflowStartDelay)
-        raw.pointee.workflow_id_conflict_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDConflictPolicy.rawValue))
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        raw.pointee.on_conflict_options = writer.message(self.onConflictOptions)
-        raw.pointee.n_completion_callbacks = self.completionCallbacks.count
-        raw.pointee.completion_callbacks = writer.list(self.completionCallbacks) { element in writer.present(element) }
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
-        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
-        raw.pointee.eager_worker_deployment_options = writer.bytes(self.eagerWorkerDeploymentOptions)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(30, self.propagatedNexusSerializationContext) }
+        if !self.eagerWorkerDeploymentOptions.isEmpty { writer.bytes(28, self.eagerWorkerDeploymentOptions) }
+        if !self.priority.isEmpty { writer.bytes(27, self.priority) }
+        if let value = self.onConflictOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(26, since: mark) } }
+        if !self.versioningOverride.isEmpty { writer.bytes(25, self.versioningOverride) }
+        for element in self.links.reversed() { writer.bytes(24, element) }
+        if !self.userMetadata.isEmpty { writer.bytes(23, self.userMetadata) }
+        if self.workflowIDConflictPolicy.rawValue != 0 { writer.varint(22, UInt64(truncatingIfNeeded: self.workflowIDConflictPolicy.rawValue)) }
+        for element in self.completionCallbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(21, since: mark) } }
+        if let value = self.workflowStartDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(20, since: mark) } }
+        if self.requestEagerExecution { writer.varint(17, self.requestEagerExecution ? 1 : 0) }
+        if !self.header.isEmpty { writer.bytes(16, self.header) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
+        if !self.cronSchedule.isEmpty { writer.text(13, self.cronSchedule) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if self.workflowIDReusePolicy.rawValue != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue)) }
+        if !self.requestID.isEmpty { writer.text(10, self.requestID) }
+        if !self.identity.isEmpty { writer.text(9, self.identity) }
+        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.workflowExecutionTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(5, self.input) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -855,7 +967,7 @@ extension Temporal.StartWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -867,13 +979,13 @@ extension Temporal.StartWorkflowExecutionResponse: ProtobufMessage {
             link: try FieldReader.message(raw.pointee.link))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.eager_workflow_task = writer.message(self.eagerWorkflowTask)
-        raw.pointee.started = self.started ? 1 : 0
-        raw.pointee.status = .init(rawValue: .init(truncatingIfNeeded: self.status.rawValue))
-        raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
-        raw.pointee.link = writer.message(self.link)
+    public func write(to writer: inout FieldWriter) {
+        if !self.firstExecutionRunID.isEmpty { writer.text(6, self.firstExecutionRunID) }
+        if self.status.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.status.rawValue)) }
+        if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.started { writer.varint(3, self.started ? 1 : 0) }
+        if let value = self.eagerWorkflowTask { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -944,7 +1056,7 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -974,32 +1086,31 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest: ProtobufMessage {
             versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.workflow_execution_timeout = writer.message(self.workflowExecutionTimeout)
-        raw.pointee.workflow_run_timeout = writer.message(self.workflowRunTimeout)
-        raw.pointee.workflow_task_timeout = writer.message(self.workflowTaskTimeout)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.workflow_id_reuse_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue))
-        raw.pointee.signal_name = writer.text(self.signalName)
-        raw.pointee.signal_input = writer.bytes(self.signalInput)
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.cron_schedule = writer.text(self.cronSchedule)
-        raw.pointee.memo = writer.message(self.memo)
-        raw.pointee.search_attributes = writer.message(self.searchAttributes)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.workflow_start_delay = writer.message(self.workflowStartDelay)
-        raw.pointee.workflow_id_conflict_policy = .init(rawValue: .init(truncatingIfNeeded: self.workflowIDConflictPolicy.rawValue))
-        raw.pointee.user_metadata = writer.bytes(self.userMetadata)
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
-        raw.pointee.versioning_override = writer.bytes(self.versioningOverride)
+    public func write(to writer: inout FieldWriter) {
+        if !self.priority.isEmpty { writer.bytes(26, self.priority) }
+        if !self.versioningOverride.isEmpty { writer.bytes(25, self.versioningOverride) }
+        for element in self.links.reversed() { writer.bytes(24, element) }
+        if !self.userMetadata.isEmpty { writer.bytes(23, self.userMetadata) }
+        if self.workflowIDConflictPolicy.rawValue != 0 { writer.varint(22, UInt64(truncatingIfNeeded: self.workflowIDConflictPolicy.rawValue)) }
+        if let value = self.workflowStartDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(20, since: mark) } }
+        if !self.header.isEmpty { writer.bytes(19, self.header) }
+        if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) } }
+        if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if !self.cronSchedule.isEmpty { writer.text(16, self.cronSchedule) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
+        if !self.signalInput.isEmpty { writer.bytes(13, self.signalInput) }
+        if !self.signalName.isEmpty { writer.text(12, self.signalName) }
+        if self.workflowIDReusePolicy.rawValue != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.workflowIDReusePolicy.rawValue)) }
+        if !self.requestID.isEmpty { writer.text(10, self.requestID) }
+        if !self.identity.isEmpty { writer.text(9, self.identity) }
+        if let value = self.workflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if let value = self.workflowRunTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.workflowExecutionTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.input.isEmpty { writer.bytes(5, self.input) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1030,7 +1141,7 @@ extension Temporal.SignalWithStartWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1040,11 +1151,11 @@ extension Temporal.SignalWithStartWorkflowExecutionResponse: ProtobufMessage {
             signalLink: try FieldReader.message(raw.pointee.signal_link))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.started = self.started ? 1 : 0
-        raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
-        raw.pointee.signal_link = writer.message(self.signalLink)
+    public func write(to writer: inout FieldWriter) {
+        if !self.firstExecutionRunID.isEmpty { writer.text(4, self.firstExecutionRunID) }
+        if let value = self.signalLink { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.started { writer.varint(2, self.started ? 1 : 0) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -1074,7 +1185,7 @@ extension Temporal.GetWorkflowExecutionHistoryResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1083,31 +1194,64 @@ extension Temporal.GetWorkflowExecutionHistoryResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.history = writer.bytes(self.history)
-        raw.pointee._history_case.rawValue = 1
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(5, self.propagatedNexusSerializationContext) }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        writer.bytes(1, self.history)
     }
 }
 
 extension Temporal {
     public struct GetWorkflowExecutionHistoryRequest: ComparedByEncoding {
-        public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
-        public var maximumPageSize: Int32
-        public var nextPageToken: [UInt8]
-        public var waitNewEvent: Bool
-        public var historyEventFilterType: Temporal.HistoryEventFilterType
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var namespace: String
+            @usableFromInline var execution: Temporal.WorkflowExecution?
+            @usableFromInline var maximumPageSize: Int32
+            @usableFromInline var nextPageToken: [UInt8]
+            @usableFromInline var waitNewEvent: Bool
+            @usableFromInline var historyEventFilterType: Temporal.HistoryEventFilterType
+            init(namespace: String, execution: Temporal.WorkflowExecution?, maximumPageSize: Int32, nextPageToken: [UInt8], waitNewEvent: Bool, historyEventFilterType: Temporal.HistoryEventFilterType) {
+                self.namespace = namespace
+                self.execution = execution
+                self.maximumPageSize = maximumPageSize
+                self.nextPageToken = nextPageToken
+                self.waitNewEvent = waitNewEvent
+                self.historyEventFilterType = historyEventFilterType
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var namespace: String {
+            _read { yield _fields.namespace }
+            _modify { _own(); yield &_fields.namespace }
+        }
+        @inlinable public var execution: Temporal.WorkflowExecution? {
+            _read { yield _fields.execution }
+            _modify { _own(); yield &_fields.execution }
+        }
+        @inlinable public var maximumPageSize: Int32 {
+            _read { yield _fields.maximumPageSize }
+            _modify { _own(); yield &_fields.maximumPageSize }
+        }
+        @inlinable public var nextPageToken: [UInt8] {
+            _read { yield _fields.nextPageToken }
+            _modify { _own(); yield &_fields.nextPageToken }
+        }
+        @inlinable public var waitNewEvent: Bool {
+            _read { yield _fields.waitNewEvent }
+            _modify { _own(); yield &_fields.waitNewEvent }
+        }
+        @inlinable public var historyEventFilterType: Temporal.HistoryEventFilterType {
+            _read { yield _fields.historyEventFilterType }
+            _modify { _own(); yield &_fields.historyEventFilterType }
+        }
 
         public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, maximumPageSize: Int32 = 0, nextPageToken: [UInt8] = [], waitNewEvent: Bool = false, historyEventFilterType: Temporal.HistoryEventFilterType = .unspecified) {
-            self.namespace = namespace
-            self.execution = execution
-            self.maximumPageSize = maximumPageSize
-            self.nextPageToken = nextPageToken
-            self.waitNewEvent = waitNewEvent
-            self.historyEventFilterType = historyEventFilterType
+            _fields = Fields(namespace: namespace, execution: execution, maximumPageSize: maximumPageSize, nextPageToken: nextPageToken, waitNewEvent: waitNewEvent, historyEventFilterType: historyEventFilterType)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, execution: _fields.execution, maximumPageSize: _fields.maximumPageSize, nextPageToken: _fields.nextPageToken, waitNewEvent: _fields.waitNewEvent, historyEventFilterType: _fields.historyEventFilterType) }
     }
 }
 
@@ -1122,7 +1266,7 @@ extension Temporal.GetWorkflowExecutionHistoryRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1134,13 +1278,13 @@ extension Temporal.GetWorkflowExecutionHistoryRequest: ProtobufMessage {
             historyEventFilterType: Temporal.HistoryEventFilterType(rawValue: Int32(truncatingIfNeeded: raw.pointee.history_event_filter_type.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.maximum_page_size = self.maximumPageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.wait_new_event = self.waitNewEvent ? 1 : 0
-        raw.pointee.history_event_filter_type = .init(rawValue: .init(truncatingIfNeeded: self.historyEventFilterType.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.historyEventFilterType.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.historyEventFilterType.rawValue)) }
+        if self.waitNewEvent { writer.varint(5, self.waitNewEvent ? 1 : 0) }
+        if !self.nextPageToken.isEmpty { writer.bytes(4, self.nextPageToken) }
+        if self.maximumPageSize != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.maximumPageSize)) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1171,7 +1315,7 @@ extension Temporal.GetWorkflowExecutionHistoryReverseRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1181,11 +1325,11 @@ extension Temporal.GetWorkflowExecutionHistoryReverseRequest: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.maximum_page_size = self.maximumPageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(4, self.nextPageToken) }
+        if self.maximumPageSize != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.maximumPageSize)) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1212,7 +1356,7 @@ extension Temporal.GetWorkflowExecutionHistoryReverseResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1220,30 +1364,63 @@ extension Temporal.GetWorkflowExecutionHistoryReverseResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.history = writer.bytes(self.history)
-        raw.pointee._history_case.rawValue = 1
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        writer.bytes(1, self.history)
     }
 }
 
 extension Temporal {
     public struct PollWorkflowTaskQueueRequest: ComparedByEncoding {
-        public var namespace: String
-        public var taskQueue: Temporal.TaskQueue?
-        public var identity: String
-        public var workerInstanceKey: String
-        public var workerVersionCapabilities: [UInt8]
-        public var deploymentOptions: [UInt8]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var namespace: String
+            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var identity: String
+            @usableFromInline var workerInstanceKey: String
+            @usableFromInline var workerVersionCapabilities: [UInt8]
+            @usableFromInline var deploymentOptions: [UInt8]
+            init(namespace: String, taskQueue: Temporal.TaskQueue?, identity: String, workerInstanceKey: String, workerVersionCapabilities: [UInt8], deploymentOptions: [UInt8]) {
+                self.namespace = namespace
+                self.taskQueue = taskQueue
+                self.identity = identity
+                self.workerInstanceKey = workerInstanceKey
+                self.workerVersionCapabilities = workerVersionCapabilities
+                self.deploymentOptions = deploymentOptions
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var namespace: String {
+            _read { yield _fields.namespace }
+            _modify { _own(); yield &_fields.namespace }
+        }
+        @inlinable public var taskQueue: Temporal.TaskQueue? {
+            _read { yield _fields.taskQueue }
+            _modify { _own(); yield &_fields.taskQueue }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var workerInstanceKey: String {
+            _read { yield _fields.workerInstanceKey }
+            _modify { _own(); yield &_fields.workerInstanceKey }
+        }
+        @inlinable public var workerVersionCapabilities: [UInt8] {
+            _read { yield _fields.workerVersionCapabilities }
+            _modify { _own(); yield &_fields.workerVersionCapabilities }
+        }
+        @inlinable public var deploymentOptions: [UInt8] {
+            _read { yield _fields.deploymentOptions }
+            _modify { _own(); yield &_fields.deploymentOptions }
+        }
 
         public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", workerInstanceKey: String = "", workerVersionCapabilities: [UInt8] = [], deploymentOptions: [UInt8] = []) {
-            self.namespace = namespace
-            self.taskQueue = taskQueue
-            self.identity = identity
-            self.workerInstanceKey = workerInstanceKey
-            self.workerVersionCapabilities = workerVersionCapabilities
-            self.deploymentOptions = deploymentOptions
+            _fields = Fields(namespace: namespace, taskQueue: taskQueue, identity: identity, workerInstanceKey: workerInstanceKey, workerVersionCapabilities: workerVersionCapabilities, deploymentOptions: deploymentOptions)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, taskQueue: _fields.taskQueue, identity: _fields.identity, workerInstanceKey: _fields.workerInstanceKey, workerVersionCapabilities: _fields.workerVersionCapabilities, deploymentOptions: _fields.deploymentOptions) }
     }
 }
 
@@ -1258,7 +1435,7 @@ extension Temporal.PollWorkflowTaskQueueRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1270,51 +1447,121 @@ extension Temporal.PollWorkflowTaskQueueRequest: ProtobufMessage {
             deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
-        raw.pointee.worker_version_capabilities = writer.bytes(self.workerVersionCapabilities)
-        raw.pointee.deployment_options = writer.bytes(self.deploymentOptions)
+    public func write(to writer: inout FieldWriter) {
+        if !self.workerInstanceKey.isEmpty { writer.text(8, self.workerInstanceKey) }
+        if !self.deploymentOptions.isEmpty { writer.bytes(6, self.deploymentOptions) }
+        if !self.workerVersionCapabilities.isEmpty { writer.bytes(5, self.workerVersionCapabilities) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
 extension Temporal {
     public struct PollWorkflowTaskQueueResponse: ComparedByEncoding {
-        public var taskToken: [UInt8]
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var workflowType: Temporal.WorkflowType?
-        public var previousStartedEventID: Int64
-        public var startedEventID: Int64
-        public var attempt: Int32
-        public var backlogCountHint: Int64
-        public var history: [UInt8]
-        public var nextPageToken: [UInt8]
-        public var query: [UInt8]
-        public var workflowExecutionTaskQueue: Temporal.TaskQueue?
-        public var scheduledTime: Temporal.Timestamp?
-        public var startedTime: Temporal.Timestamp?
-        public var queries: [String: [UInt8]]
-        public var messages: [Temporal.Message]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var taskToken: [UInt8]
+            @usableFromInline var workflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var workflowType: Temporal.WorkflowType?
+            @usableFromInline var previousStartedEventID: Int64
+            @usableFromInline var startedEventID: Int64
+            @usableFromInline var attempt: Int32
+            @usableFromInline var backlogCountHint: Int64
+            @usableFromInline var history: [UInt8]
+            @usableFromInline var nextPageToken: [UInt8]
+            @usableFromInline var query: [UInt8]
+            @usableFromInline var workflowExecutionTaskQueue: Temporal.TaskQueue?
+            @usableFromInline var scheduledTime: Temporal.Timestamp?
+            @usableFromInline var startedTime: Temporal.Timestamp?
+            @usableFromInline var queries: [String: [UInt8]]
+            @usableFromInline var messages: [Temporal.Message]
+            init(taskToken: [UInt8], workflowExecution: Temporal.WorkflowExecution?, workflowType: Temporal.WorkflowType?, previousStartedEventID: Int64, startedEventID: Int64, attempt: Int32, backlogCountHint: Int64, history: [UInt8], nextPageToken: [UInt8], query: [UInt8], workflowExecutionTaskQueue: Temporal.TaskQueue?, scheduledTime: Temporal.Timestamp?, startedTime: Temporal.Timestamp?, queries: [String: [UInt8]], messages: [Temporal.Message]) {
+                self.taskToken = taskToken
+                self.workflowExecution = workflowExecution
+                self.workflowType = workflowType
+                self.previousStartedEventID = previousStartedEventID
+                self.startedEventID = startedEventID
+                self.attempt = attempt
+                self.backlogCountHint = backlogCountHint
+                self.history = history
+                self.nextPageToken = nextPageToken
+                self.query = query
+                self.workflowExecutionTaskQueue = workflowExecutionTaskQueue
+                self.scheduledTime = scheduledTime
+                self.startedTime = startedTime
+                self.queries = queries
+                self.messages = messages
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var taskToken: [UInt8] {
+            _read { yield _fields.taskToken }
+            _modify { _own(); yield &_fields.taskToken }
+        }
+        @inlinable public var workflowExecution: Temporal.WorkflowExecution? {
+            _read { yield _fields.workflowExecution }
+            _modify { _own(); yield &_fields.workflowExecution }
+        }
+        @inlinable public var workflowType: Temporal.WorkflowType? {
+            _read { yield _fields.workflowType }
+            _modify { _own(); yield &_fields.workflowType }
+        }
+        @inlinable public var previousStartedEventID: Int64 {
+            _read { yield _fields.previousStartedEventID }
+            _modify { _own(); yield &_fields.previousStartedEventID }
+        }
+        @inlinable public var startedEventID: Int64 {
+            _read { yield _fields.startedEventID }
+            _modify { _own(); yield &_fields.startedEventID }
+        }
+        @inlinable public var attempt: Int32 {
+            _read { yield _fields.attempt }
+            _modify { _own(); yield &_fields.attempt }
+        }
+        @inlinable public var backlogCountHint: Int64 {
+            _read { yield _fields.backlogCountHint }
+            _modify { _own(); yield &_fields.backlogCountHint }
+        }
+        @inlinable public var history: [UInt8] {
+            _read { yield _fields.history }
+            _modify { _own(); yield &_fields.history }
+        }
+        @inlinable public var nextPageToken: [UInt8] {
+            _read { yield _fields.nextPageToken }
+            _modify { _own(); yield &_fields.nextPageToken }
+        }
+        @inlinable public var query: [UInt8] {
+            _read { yield _fields.query }
+            _modify { _own(); yield &_fields.query }
+        }
+        @inlinable public var workflowExecutionTaskQueue: Temporal.TaskQueue? {
+            _read { yield _fields.workflowExecutionTaskQueue }
+            _modify { _own(); yield &_fields.workflowExecutionTaskQueue }
+        }
+        @inlinable public var scheduledTime: Temporal.Timestamp? {
+            _read { yield _fields.scheduledTime }
+            _modify { _own(); yield &_fields.scheduledTime }
+        }
+        @inlinable public var startedTime: Temporal.Timestamp? {
+            _read { yield _fields.startedTime }
+            _modify { _own(); yield &_fields.startedTime }
+        }
+        @inlinable public var queries: [String: [UInt8]] {
+            _read { yield _fields.queries }
+            _modify { _own(); yield &_fields.queries }
+        }
+        @inlinable public var messages: [Temporal.Message] {
+            _read { yield _fields.messages }
+            _modify { _own(); yield &_fields.messages }
+        }
 
         public init(taskToken: [UInt8] = [], workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, previousStartedEventID: Int64 = 0, startedEventID: Int64 = 0, attempt: Int32 = 0, backlogCountHint: Int64 = 0, history: [UInt8] = [], nextPageToken: [UInt8] = [], query: [UInt8] = [], workflowExecutionTaskQueue: Temporal.TaskQueue? = nil, scheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, queries: [String: [UInt8]] = [:], messages: [Temporal.Message] = []) {
-            self.taskToken = taskToken
-            self.workflowExecution = workflowExecution
-            self.workflowType = workflowType
-            self.previousStartedEventID = previousStartedEventID
-            self.startedEventID = startedEventID
-            self.attempt = attempt
-            self.backlogCountHint = backlogCountHint
-            self.history = history
-            self.nextPageToken = nextPageToken
-            self.query = query
-            self.workflowExecutionTaskQueue = workflowExecutionTaskQueue
-            self.scheduledTime = scheduledTime
-            self.startedTime = startedTime
-            self.queries = queries
-            self.messages = messages
+            _fields = Fields(taskToken: taskToken, workflowExecution: workflowExecution, workflowType: workflowType, previousStartedEventID: previousStartedEventID, startedEventID: startedEventID, attempt: attempt, backlogCountHint: backlogCountHint, history: history, nextPageToken: nextPageToken, query: query, workflowExecutionTaskQueue: workflowExecutionTaskQueue, scheduledTime: scheduledTime, startedTime: startedTime, queries: queries, messages: messages)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(taskToken: _fields.taskToken, workflowExecution: _fields.workflowExecution, workflowType: _fields.workflowType, previousStartedEventID: _fields.previousStartedEventID, startedEventID: _fields.startedEventID, attempt: _fields.attempt, backlogCountHint: _fields.backlogCountHint, history: _fields.history, nextPageToken: _fields.nextPageToken, query: _fields.query, workflowExecutionTaskQueue: _fields.workflowExecutionTaskQueue, scheduledTime: _fields.scheduledTime, startedTime: _fields.startedTime, queries: _fields.queries, messages: _fields.messages) }
     }
 }
 
@@ -1329,7 +1576,7 @@ extension Temporal.PollWorkflowTaskQueueResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1350,63 +1597,130 @@ extension Temporal.PollWorkflowTaskQueueResponse: ProtobufMessage {
             messages: try FieldReader.list(raw.pointee.n_messages, raw.pointee.messages) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueResponse.messages") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.previous_started_event_id = self.previousStartedEventID
-        raw.pointee.started_event_id = self.startedEventID
-        raw.pointee.attempt = self.attempt
-        raw.pointee.backlog_count_hint = self.backlogCountHint
-        raw.pointee.history = writer.bytes(self.history)
-        if raw.pointee.history.len > 0 || !self.taskToken.isEmpty { raw.pointee._history_case.rawValue = 8 }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.query = writer.bytes(self.query)
-        raw.pointee.workflow_execution_task_queue = writer.message(self.workflowExecutionTaskQueue)
-        raw.pointee.scheduled_time = writer.message(self.scheduledTime)
-        raw.pointee.started_time = writer.message(self.startedTime)
-        raw.pointee.n_queries = self.queries.count
-        raw.pointee.queries = writer.map(self.queries, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__poll_workflow_task_queue_response__queries_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.bytes(value) }
-        raw.pointee.n_messages = self.messages.count
-        raw.pointee.messages = writer.list(self.messages) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.messages.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(15, since: mark) } }
+        if !self.queries.isEmpty { for (key, element) in FieldWriter.descending(self.queries) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(14, since: entry) } }
+        if let value = self.startedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
+        if let value = self.scheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if let value = self.workflowExecutionTaskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if !self.query.isEmpty { writer.bytes(10, self.query) }
+        if !self.nextPageToken.isEmpty { writer.bytes(9, self.nextPageToken) }
+        if !self.history.isEmpty || !self.taskToken.isEmpty { writer.bytes(8, self.history) }
+        if self.backlogCountHint != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.backlogCountHint)) }
+        if self.attempt != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.startedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.startedEventID)) }
+        if self.previousStartedEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.previousStartedEventID)) }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
 extension Temporal {
     public struct RespondWorkflowTaskCompletedRequest: ComparedByEncoding {
-        public var taskToken: [UInt8]
-        public var commands: [Temporal.Command]
-        public var identity: String
-        public var stickyAttributes: Temporal.StickyExecutionAttributes?
-        public var returnNewWorkflowTask: Bool
-        public var forceCreateNewWorkflowTask: Bool
-        public var binaryChecksum: String
-        public var queryResults: [String: Temporal.WorkflowQueryResult]
-        public var namespace: String
-        public var workerVersionStamp: Temporal.WorkerVersionStamp?
-        public var messages: [Temporal.Message]
-        public var sdkMetadata: [UInt8]
-        public var meteringMetadata: [UInt8]
-        public var capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?
-        public var versioningBehavior: Temporal.VersioningBehavior
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var taskToken: [UInt8]
+            @usableFromInline var commands: [Temporal.Command]
+            @usableFromInline var identity: String
+            @usableFromInline var stickyAttributes: Temporal.StickyExecutionAttributes?
+            @usableFromInline var returnNewWorkflowTask: Bool
+            @usableFromInline var forceCreateNewWorkflowTask: Bool
+            @usableFromInline var binaryChecksum: String
+            @usableFromInline var queryResults: [String: Temporal.WorkflowQueryResult]
+            @usableFromInline var namespace: String
+            @usableFromInline var workerVersionStamp: Temporal.WorkerVersionStamp?
+            @usableFromInline var messages: [Temporal.Message]
+            @usableFromInline var sdkMetadata: [UInt8]
+            @usableFromInline var meteringMetadata: [UInt8]
+            @usableFromInline var capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?
+            @usableFromInline var versioningBehavior: Temporal.VersioningBehavior
+            init(taskToken: [UInt8], commands: [Temporal.Command], identity: String, stickyAttributes: Temporal.StickyExecutionAttributes?, returnNewWorkflowTask: Bool, forceCreateNewWorkflowTask: Bool, binaryChecksum: String, queryResults: [String: Temporal.WorkflowQueryResult], namespace: String, workerVersionStamp: Temporal.WorkerVersionStamp?, messages: [Temporal.Message], sdkMetadata: [UInt8], meteringMetadata: [UInt8], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?, versioningBehavior: Temporal.VersioningBehavior) {
+                self.taskToken = taskToken
+                self.commands = commands
+                self.identity = identity
+                self.stickyAttributes = stickyAttributes
+                self.returnNewWorkflowTask = returnNewWorkflowTask
+                self.forceCreateNewWorkflowTask = forceCreateNewWorkflowTask
+                self.binaryChecksum = binaryChecksum
+                self.queryResults = queryResults
+                self.namespace = namespace
+                self.workerVersionStamp = workerVersionStamp
+                self.messages = messages
+                self.sdkMetadata = sdkMetadata
+                self.meteringMetadata = meteringMetadata
+                self.capabilities = capabilities
+                self.versioningBehavior = versioningBehavior
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var taskToken: [UInt8] {
+            _read { yield _fields.taskToken }
+            _modify { _own(); yield &_fields.taskToken }
+        }
+        @inlinable public var commands: [Temporal.Command] {
+            _read { yield _fields.commands }
+            _modify { _own(); yield &_fields.commands }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var stickyAttributes: Temporal.StickyExecutionAttributes? {
+            _read { yield _fields.stickyAttributes }
+            _modify { _own(); yield &_fields.stickyAttributes }
+        }
+        @inlinable public var returnNewWorkflowTask: Bool {
+            _read { yield _fields.returnNewWorkflowTask }
+            _modify { _own(); yield &_fields.returnNewWorkflowTask }
+        }
+        @inlinable public var forceCreateNewWorkflowTask: Bool {
+            _read { yield _fields.forceCreateNewWorkflowTask }
+            _modify { _own(); yield &_fields.forceCreateNewWorkflowTask }
+        }
+        @inlinable public var binaryChecksum: String {
+            _read { yield _fields.binaryChecksum }
+            _modify { _own(); yield &_fields.binaryChecksum }
+        }
+        @inlinable public var queryResults: [String: Temporal.WorkflowQueryResult] {
+            _read { yield _fields.queryResults }
+            _modify { _own(); yield &_fields.queryResults }
+        }
+        @inlinable public var namespace: String {
+            _read { yield _fields.namespace }
+            _modify { _own(); yield &_fields.namespace }
+        }
+        @inlinable public var workerVersionStamp: Temporal.WorkerVersionStamp? {
+            _read { yield _fields.workerVersionStamp }
+            _modify { _own(); yield &_fields.workerVersionStamp }
+        }
+        @inlinable public var messages: [Temporal.Message] {
+            _read { yield _fields.messages }
+            _modify { _own(); yield &_fields.messages }
+        }
+        @inlinable public var sdkMetadata: [UInt8] {
+            _read { yield _fields.sdkMetadata }
+            _modify { _own(); yield &_fields.sdkMetadata }
+        }
+        @inlinable public var meteringMetadata: [UInt8] {
+            _read { yield _fields.meteringMetadata }
+            _modify { _own(); yield &_fields.meteringMetadata }
+        }
+        @inlinable public var capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities? {
+            _read { yield _fields.capabilities }
+            _modify { _own(); yield &_fields.capabilities }
+        }
+        @inlinable public var versioningBehavior: Temporal.VersioningBehavior {
+            _read { yield _fields.versioningBehavior }
+            _modify { _own(); yield &_fields.versioningBehavior }
+        }
 
         public init(taskToken: [UInt8] = [], commands: [Temporal.Command] = [], identity: String = "", stickyAttributes: Temporal.StickyExecutionAttributes? = nil, returnNewWorkflowTask: Bool = false, forceCreateNewWorkflowTask: Bool = false, binaryChecksum: String = "", queryResults: [String: Temporal.WorkflowQueryResult] = [:], namespace: String = "", workerVersionStamp: Temporal.WorkerVersionStamp? = nil, messages: [Temporal.Message] = [], sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities? = nil, versioningBehavior: Temporal.VersioningBehavior = .unspecified) {
-            self.taskToken = taskToken
-            self.commands = commands
-            self.identity = identity
-            self.stickyAttributes = stickyAttributes
-            self.returnNewWorkflowTask = returnNewWorkflowTask
-            self.forceCreateNewWorkflowTask = forceCreateNewWorkflowTask
-            self.binaryChecksum = binaryChecksum
-            self.queryResults = queryResults
-            self.namespace = namespace
-            self.workerVersionStamp = workerVersionStamp
-            self.messages = messages
-            self.sdkMetadata = sdkMetadata
-            self.meteringMetadata = meteringMetadata
-            self.capabilities = capabilities
-            self.versioningBehavior = versioningBehavior
+            _fields = Fields(taskToken: taskToken, commands: commands, identity: identity, stickyAttributes: stickyAttributes, returnNewWorkflowTask: returnNewWorkflowTask, forceCreateNewWorkflowTask: forceCreateNewWorkflowTask, binaryChecksum: binaryChecksum, queryResults: queryResults, namespace: namespace, workerVersionStamp: workerVersionStamp, messages: messages, sdkMetadata: sdkMetadata, meteringMetadata: meteringMetadata, capabilities: capabilities, versioningBehavior: versioningBehavior)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(taskToken: _fields.taskToken, commands: _fields.commands, identity: _fields.identity, stickyAttributes: _fields.stickyAttributes, returnNewWorkflowTask: _fields.returnNewWorkflowTask, forceCreateNewWorkflowTask: _fields.forceCreateNewWorkflowTask, binaryChecksum: _fields.binaryChecksum, queryResults: _fields.queryResults, namespace: _fields.namespace, workerVersionStamp: _fields.workerVersionStamp, messages: _fields.messages, sdkMetadata: _fields.sdkMetadata, meteringMetadata: _fields.meteringMetadata, capabilities: _fields.capabilities, versioningBehavior: _fields.versioningBehavior) }
     }
 }
 
@@ -1421,7 +1735,7 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1442,25 +1756,22 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
             versioningBehavior: Temporal.VersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.versioning_behavior.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.n_commands = self.commands.count
-        raw.pointee.commands = writer.list(self.commands) { element in writer.present(element) }
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.sticky_attributes = writer.message(self.stickyAttributes)
-        raw.pointee.return_new_workflow_task = self.returnNewWorkflowTask ? 1 : 0
-        raw.pointee.force_create_new_workflow_task = self.forceCreateNewWorkflowTask ? 1 : 0
-        raw.pointee.binary_checksum = writer.text(self.binaryChecksum)
-        raw.pointee.n_query_results = self.queryResults.count
-        raw.pointee.query_results = writer.map(self.queryResults, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__respond_workflow_task_completed_request__query_results_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.worker_version_stamp = writer.message(self.workerVersionStamp)
-        raw.pointee.n_messages = self.messages.count
-        raw.pointee.messages = writer.list(self.messages) { element in writer.present(element) }
-        raw.pointee.sdk_metadata = writer.bytes(self.sdkMetadata)
-        raw.pointee.metering_metadata = writer.bytes(self.meteringMetadata)
-        raw.pointee.capabilities = writer.message(self.capabilities)
-        raw.pointee.versioning_behavior = .init(rawValue: .init(truncatingIfNeeded: self.versioningBehavior.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.versioningBehavior.rawValue != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.versioningBehavior.rawValue)) }
+        if let value = self.capabilities { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
+        if !self.meteringMetadata.isEmpty { writer.bytes(13, self.meteringMetadata) }
+        if !self.sdkMetadata.isEmpty { writer.bytes(12, self.sdkMetadata) }
+        for element in self.messages.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.workerVersionStamp { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(9, self.namespace) }
+        if !self.queryResults.isEmpty { for (key, element) in FieldWriter.descending(self.queryResults) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(8, since: entry) } }
+        if !self.binaryChecksum.isEmpty { writer.text(7, self.binaryChecksum) }
+        if self.forceCreateNewWorkflowTask { writer.varint(6, self.forceCreateNewWorkflowTask ? 1 : 0) }
+        if self.returnNewWorkflowTask { writer.varint(5, self.returnNewWorkflowTask ? 1 : 0) }
+        if let value = self.stickyAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        for element in self.commands.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -1483,8 +1794,8 @@ extension Temporal.RespondWorkflowTaskCompletedRequest.Capabilities: ProtobufMap
             discardSpeculativeWorkflowTaskWithEvents: raw.pointee.discard_speculative_workflow_task_with_events != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.discard_speculative_workflow_task_with_events = self.discardSpeculativeWorkflowTaskWithEvents ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.discardSpeculativeWorkflowTaskWithEvents { writer.varint(1, self.discardSpeculativeWorkflowTaskWithEvents ? 1 : 0) }
     }
 }
 
@@ -1513,7 +1824,7 @@ extension Temporal.RespondWorkflowTaskCompletedResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1522,11 +1833,10 @@ extension Temporal.RespondWorkflowTaskCompletedResponse: ProtobufMessage {
             resetHistoryEventID: raw.pointee.reset_history_event_id)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.workflow_task = writer.message(self.workflowTask)
-        raw.pointee.n_activity_tasks = self.activityTasks.count
-        raw.pointee.activity_tasks = writer.list(self.activityTasks) { element in writer.present(element) }
-        raw.pointee.reset_history_event_id = self.resetHistoryEventID
+    public func write(to writer: inout FieldWriter) {
+        if self.resetHistoryEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.resetHistoryEventID)) }
+        for element in self.activityTasks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.workflowTask { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -1563,7 +1873,7 @@ extension Temporal.RespondWorkflowTaskFailedRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1576,14 +1886,14 @@ extension Temporal.RespondWorkflowTaskFailedRequest: ProtobufMessage {
             workerVersion: try FieldReader.message(raw.pointee.worker_version))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.cause = .init(rawValue: .init(truncatingIfNeeded: self.cause.rawValue))
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.binary_checksum = writer.text(self.binaryChecksum)
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.worker_version = writer.message(self.workerVersion)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.workerVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(6, self.namespace) }
+        if !self.binaryChecksum.isEmpty { writer.text(5, self.binaryChecksum) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.failure.isEmpty { writer.bytes(3, self.failure) }
+        if self.cause.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.cause.rawValue)) }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -1605,35 +1915,73 @@ extension Temporal.RespondWorkflowTaskFailedResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
 extension Temporal {
     public struct PollActivityTaskQueueRequest: ComparedByEncoding {
-        public var namespace: String
-        public var taskQueue: Temporal.TaskQueue?
-        public var identity: String
-        public var taskQueueMetadata: Temporal.TaskQueueMetadata?
-        public var workerInstanceKey: String
-        public var workerVersionCapabilities: [UInt8]
-        public var deploymentOptions: [UInt8]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var namespace: String
+            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var identity: String
+            @usableFromInline var taskQueueMetadata: Temporal.TaskQueueMetadata?
+            @usableFromInline var workerInstanceKey: String
+            @usableFromInline var workerVersionCapabilities: [UInt8]
+            @usableFromInline var deploymentOptions: [UInt8]
+            init(namespace: String, taskQueue: Temporal.TaskQueue?, identity: String, taskQueueMetadata: Temporal.TaskQueueMetadata?, workerInstanceKey: String, workerVersionCapabilities: [UInt8], deploymentOptions: [UInt8]) {
+                self.namespace = namespace
+                self.taskQueue = taskQueue
+                self.identity = identity
+                self.taskQueueMetadata = taskQueueMetadata
+                self.workerInstanceKey = workerInstanceKey
+                self.workerVersionCapabilities = workerVersionCapabilities
+                self.deploymentOptions = deploymentOptions
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var namespace: String {
+            _read { yield _fields.namespace }
+            _modify { _own(); yield &_fields.namespace }
+        }
+        @inlinable public var taskQueue: Temporal.TaskQueue? {
+            _read { yield _fields.taskQueue }
+            _modify { _own(); yield &_fields.taskQueue }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var taskQueueMetadata: Temporal.TaskQueueMetadata? {
+            _read { yield _fields.taskQueueMetadata }
+            _modify { _own(); yield &_fields.taskQueueMetadata }
+        }
+        @inlinable public var workerInstanceKey: String {
+            _read { yield _fields.workerInstanceKey }
+            _modify { _own(); yield &_fields.workerInstanceKey }
+        }
+        @inlinable public var workerVersionCapabilities: [UInt8] {
+            _read { yield _fields.workerVersionCapabilities }
+            _modify { _own(); yield &_fields.workerVersionCapabilities }
+        }
+        @inlinable public var deploymentOptions: [UInt8] {
+            _read { yield _fields.deploymentOptions }
+            _modify { _own(); yield &_fields.deploymentOptions }
+        }
 
         public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", taskQueueMetadata: Temporal.TaskQueueMetadata? = nil, workerInstanceKey: String = "", workerVersionCapabilities: [UInt8] = [], deploymentOptions: [UInt8] = []) {
-            self.namespace = namespace
-            self.taskQueue = taskQueue
-            self.identity = identity
-            self.taskQueueMetadata = taskQueueMetadata
-            self.workerInstanceKey = workerInstanceKey
-            self.workerVersionCapabilities = workerVersionCapabilities
-            self.deploymentOptions = deploymentOptions
+            _fields = Fields(namespace: namespace, taskQueue: taskQueue, identity: identity, taskQueueMetadata: taskQueueMetadata, workerInstanceKey: workerInstanceKey, workerVersionCapabilities: workerVersionCapabilities, deploymentOptions: deploymentOptions)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, taskQueue: _fields.taskQueue, identity: _fields.identity, taskQueueMetadata: _fields.taskQueueMetadata, workerInstanceKey: _fields.workerInstanceKey, workerVersionCapabilities: _fields.workerVersionCapabilities, deploymentOptions: _fields.deploymentOptions) }
     }
 }
 
@@ -1648,7 +1996,7 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1661,14 +2009,14 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
             deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.task_queue_metadata = writer.message(self.taskQueueMetadata)
-        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
-        raw.pointee.worker_version_capabilities = writer.bytes(self.workerVersionCapabilities)
-        raw.pointee.deployment_options = writer.bytes(self.deploymentOptions)
+    public func write(to writer: inout FieldWriter) {
+        if !self.workerInstanceKey.isEmpty { writer.text(8, self.workerInstanceKey) }
+        if !self.deploymentOptions.isEmpty { writer.bytes(6, self.deploymentOptions) }
+        if !self.workerVersionCapabilities.isEmpty { writer.bytes(5, self.workerVersionCapabilities) }
+        if let value = self.taskQueueMetadata { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1731,7 +2079,7 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1757,27 +2105,27 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.workflow_namespace = writer.text(self.workflowNamespace)
-        raw.pointee.workflow_type = writer.message(self.workflowType)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.activity_type = writer.message(self.activityType)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.heartbeat_details = writer.bytes(self.heartbeatDetails)
-        raw.pointee.scheduled_time = writer.message(self.scheduledTime)
-        raw.pointee.current_attempt_scheduled_time = writer.message(self.currentAttemptScheduledTime)
-        raw.pointee.started_time = writer.message(self.startedTime)
-        raw.pointee.attempt = self.attempt
-        raw.pointee.schedule_to_close_timeout = writer.message(self.scheduleToCloseTimeout)
-        raw.pointee.start_to_close_timeout = writer.message(self.startToCloseTimeout)
-        raw.pointee.heartbeat_timeout = writer.message(self.heartbeatTimeout)
-        raw.pointee.retry_policy = writer.message(self.retryPolicy)
-        raw.pointee.priority = writer.bytes(self.priority)
-        raw.pointee.activity_run_id = writer.text(self.activityRunID)
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(23, self.propagatedNexusSerializationContext) }
+        if !self.activityRunID.isEmpty { writer.text(20, self.activityRunID) }
+        if !self.priority.isEmpty { writer.bytes(19, self.priority) }
+        if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
+        if let value = self.heartbeatTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
+        if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
+        if let value = self.scheduleToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
+        if self.attempt != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.attempt)) }
+        if let value = self.startedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
+        if let value = self.currentAttemptScheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
+        if let value = self.scheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
+        if !self.heartbeatDetails.isEmpty { writer.bytes(9, self.heartbeatDetails) }
+        if !self.input.isEmpty { writer.bytes(8, self.input) }
+        if !self.header.isEmpty { writer.bytes(7, self.header) }
+        if !self.activityID.isEmpty { writer.text(6, self.activityID) }
+        if let value = self.activityType { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.workflowType { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.workflowNamespace.isEmpty { writer.text(2, self.workflowNamespace) }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -1808,7 +2156,7 @@ extension Temporal.RecordActivityTaskHeartbeatRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1818,11 +2166,11 @@ extension Temporal.RecordActivityTaskHeartbeatRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RecordActivityTaskHeartbeatRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.details.isEmpty { writer.bytes(2, self.details) }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -1851,7 +2199,7 @@ extension Temporal.RecordActivityTaskHeartbeatResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1860,10 +2208,10 @@ extension Temporal.RecordActivityTaskHeartbeatResponse: ProtobufMessage {
             activityReset: raw.pointee.activity_reset != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cancel_requested = self.cancelRequested ? 1 : 0
-        raw.pointee.activity_paused = self.activityPaused ? 1 : 0
-        raw.pointee.activity_reset = self.activityReset ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.activityReset { writer.varint(3, self.activityReset ? 1 : 0) }
+        if self.activityPaused { writer.varint(2, self.activityPaused ? 1 : 0) }
+        if self.cancelRequested { writer.varint(1, self.cancelRequested ? 1 : 0) }
     }
 }
 
@@ -1898,7 +2246,7 @@ extension Temporal.RecordActivityTaskHeartbeatByIdRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1910,13 +2258,13 @@ extension Temporal.RecordActivityTaskHeartbeatByIdRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RecordActivityTaskHeartbeatByIdRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.details.isEmpty { writer.bytes(5, self.details) }
+        if !self.activityID.isEmpty { writer.text(4, self.activityID) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -1945,7 +2293,7 @@ extension Temporal.RecordActivityTaskHeartbeatByIdResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1954,10 +2302,10 @@ extension Temporal.RecordActivityTaskHeartbeatByIdResponse: ProtobufMessage {
             activityReset: raw.pointee.activity_reset != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.cancel_requested = self.cancelRequested ? 1 : 0
-        raw.pointee.activity_paused = self.activityPaused ? 1 : 0
-        raw.pointee.activity_reset = self.activityReset ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.activityReset { writer.varint(3, self.activityReset ? 1 : 0) }
+        if self.activityPaused { writer.varint(2, self.activityPaused ? 1 : 0) }
+        if self.cancelRequested { writer.varint(1, self.cancelRequested ? 1 : 0) }
     }
 }
 
@@ -1988,7 +2336,7 @@ extension Temporal.RespondActivityTaskCompletedRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -1998,11 +2346,11 @@ extension Temporal.RespondActivityTaskCompletedRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondActivityTaskCompletedRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.result = writer.bytes(self.result)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.result.isEmpty { writer.bytes(2, self.result) }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -2024,13 +2372,13 @@ extension Temporal.RespondActivityTaskCompletedResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2065,7 +2413,7 @@ extension Temporal.RespondActivityTaskCompletedByIdRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2077,13 +2425,13 @@ extension Temporal.RespondActivityTaskCompletedByIdRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RespondActivityTaskCompletedByIdRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.result = writer.bytes(self.result)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.result.isEmpty { writer.bytes(5, self.result) }
+        if !self.activityID.isEmpty { writer.text(4, self.activityID) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2105,13 +2453,13 @@ extension Temporal.RespondActivityTaskCompletedByIdResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2144,7 +2492,7 @@ extension Temporal.RespondActivityTaskFailedRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2155,12 +2503,12 @@ extension Temporal.RespondActivityTaskFailedRequest: ProtobufMessage {
             lastHeartbeatDetails: FieldReader.bytes(raw.pointee.last_heartbeat_details))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.last_heartbeat_details = writer.bytes(self.lastHeartbeatDetails)
+    public func write(to writer: inout FieldWriter) {
+        if !self.lastHeartbeatDetails.isEmpty { writer.bytes(5, self.lastHeartbeatDetails) }
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.failure.isEmpty { writer.bytes(2, self.failure) }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -2186,16 +2534,15 @@ extension Temporal.RespondActivityTaskFailedResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_failures = self.failures.count
-        raw.pointee.failures = writer.list(self.failures) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.failures.reversed() { writer.bytes(1, element) }
     }
 }
 
@@ -2232,7 +2579,7 @@ extension Temporal.RespondActivityTaskFailedByIdRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2245,14 +2592,14 @@ extension Temporal.RespondActivityTaskFailedByIdRequest: ProtobufMessage {
             lastHeartbeatDetails: FieldReader.bytes(raw.pointee.last_heartbeat_details))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.failure = writer.bytes(self.failure)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.last_heartbeat_details = writer.bytes(self.lastHeartbeatDetails)
+    public func write(to writer: inout FieldWriter) {
+        if !self.lastHeartbeatDetails.isEmpty { writer.bytes(7, self.lastHeartbeatDetails) }
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.failure.isEmpty { writer.bytes(5, self.failure) }
+        if !self.activityID.isEmpty { writer.text(4, self.activityID) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2278,16 +2625,15 @@ extension Temporal.RespondActivityTaskFailedByIdResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_failures = self.failures.count
-        raw.pointee.failures = writer.list(self.failures) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.failures.reversed() { writer.bytes(1, element) }
     }
 }
 
@@ -2318,7 +2664,7 @@ extension Temporal.RespondActivityTaskCanceledRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2328,11 +2674,11 @@ extension Temporal.RespondActivityTaskCanceledRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondActivityTaskCanceledRequest.namespace"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.namespace_ = writer.text(self.namespace)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(4, self.namespace) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.details.isEmpty { writer.bytes(2, self.details) }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -2354,13 +2700,13 @@ extension Temporal.RespondActivityTaskCanceledResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2395,7 +2741,7 @@ extension Temporal.RespondActivityTaskCanceledByIdRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2407,13 +2753,13 @@ extension Temporal.RespondActivityTaskCanceledByIdRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RespondActivityTaskCanceledByIdRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.details.isEmpty { writer.bytes(5, self.details) }
+        if !self.activityID.isEmpty { writer.text(4, self.activityID) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2435,13 +2781,13 @@ extension Temporal.RespondActivityTaskCanceledByIdResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2478,7 +2824,7 @@ extension Temporal.RequestCancelWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2491,15 +2837,14 @@ extension Temporal.RequestCancelWorkflowExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { writer.bytes(7, element) }
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        if !self.firstExecutionRunID.isEmpty { writer.text(5, self.firstExecutionRunID) }
+        if !self.requestID.isEmpty { writer.text(4, self.requestID) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2521,37 +2866,79 @@ extension Temporal.RequestCancelWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
 extension Temporal {
     public struct SignalWorkflowExecutionRequest: ComparedByEncoding {
-        public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var signalName: String
-        public var input: [UInt8]
-        public var identity: String
-        public var requestID: String
-        public var header: [UInt8]
-        public var links: [[UInt8]]
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var namespace: String
+            @usableFromInline var workflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var signalName: String
+            @usableFromInline var input: [UInt8]
+            @usableFromInline var identity: String
+            @usableFromInline var requestID: String
+            @usableFromInline var header: [UInt8]
+            @usableFromInline var links: [[UInt8]]
+            init(namespace: String, workflowExecution: Temporal.WorkflowExecution?, signalName: String, input: [UInt8], identity: String, requestID: String, header: [UInt8], links: [[UInt8]]) {
+                self.namespace = namespace
+                self.workflowExecution = workflowExecution
+                self.signalName = signalName
+                self.input = input
+                self.identity = identity
+                self.requestID = requestID
+                self.header = header
+                self.links = links
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var namespace: String {
+            _read { yield _fields.namespace }
+            _modify { _own(); yield &_fields.namespace }
+        }
+        @inlinable public var workflowExecution: Temporal.WorkflowExecution? {
+            _read { yield _fields.workflowExecution }
+            _modify { _own(); yield &_fields.workflowExecution }
+        }
+        @inlinable public var signalName: String {
+            _read { yield _fields.signalName }
+            _modify { _own(); yield &_fields.signalName }
+        }
+        @inlinable public var input: [UInt8] {
+            _read { yield _fields.input }
+            _modify { _own(); yield &_fields.input }
+        }
+        @inlinable public var identity: String {
+            _read { yield _fields.identity }
+            _modify { _own(); yield &_fields.identity }
+        }
+        @inlinable public var requestID: String {
+            _read { yield _fields.requestID }
+            _modify { _own(); yield &_fields.requestID }
+        }
+        @inlinable public var header: [UInt8] {
+            _read { yield _fields.header }
+            _modify { _own(); yield &_fields.header }
+        }
+        @inlinable public var links: [[UInt8]] {
+            _read { yield _fields.links }
+            _modify { _own(); yield &_fields.links }
+        }
 
         public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, signalName: String = "", input: [UInt8] = [], identity: String = "", requestID: String = "", header: [UInt8] = [], links: [[UInt8]] = []) {
-            self.namespace = namespace
-            self.workflowExecution = workflowExecution
-            self.signalName = signalName
-            self.input = input
-            self.identity = identity
-            self.requestID = requestID
-            self.header = header
-            self.links = links
+            _fields = Fields(namespace: namespace, workflowExecution: workflowExecution, signalName: signalName, input: input, identity: identity, requestID: requestID, header: header, links: links)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, workflowExecution: _fields.workflowExecution, signalName: _fields.signalName, input: _fields.input, identity: _fields.identity, requestID: _fields.requestID, header: _fields.header, links: _fields.links) }
     }
 }
 
@@ -2566,7 +2953,7 @@ extension Temporal.SignalWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2580,16 +2967,15 @@ extension Temporal.SignalWorkflowExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.signal_name = writer.text(self.signalName)
-        raw.pointee.input = writer.bytes(self.input)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.header = writer.bytes(self.header)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { writer.bytes(10, element) }
+        if !self.header.isEmpty { writer.bytes(8, self.header) }
+        if !self.requestID.isEmpty { writer.text(6, self.requestID) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.input.isEmpty { writer.bytes(4, self.input) }
+        if !self.signalName.isEmpty { writer.text(3, self.signalName) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2614,15 +3000,15 @@ extension Temporal.SignalWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             link: try FieldReader.message(raw.pointee.link))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.link = writer.message(self.link)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -2659,7 +3045,7 @@ extension Temporal.TerminateWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2672,15 +3058,14 @@ extension Temporal.TerminateWorkflowExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.details = writer.bytes(self.details)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
-        raw.pointee.n_links = self.links.count
-        raw.pointee.links = writer.list(self.links) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.links.reversed() { writer.bytes(7, element) }
+        if !self.firstExecutionRunID.isEmpty { writer.text(6, self.firstExecutionRunID) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.details.isEmpty { writer.bytes(4, self.details) }
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2702,13 +3087,13 @@ extension Temporal.TerminateWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2743,7 +3128,7 @@ extension Temporal.PauseWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2755,13 +3140,13 @@ extension Temporal.PauseWorkflowExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(6, self.requestID) }
+        if !self.reason.isEmpty { writer.text(5, self.reason) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2783,13 +3168,13 @@ extension Temporal.PauseWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2824,7 +3209,7 @@ extension Temporal.UnpauseWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2836,13 +3221,13 @@ extension Temporal.UnpauseWorkflowExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(6, self.requestID) }
+        if !self.reason.isEmpty { writer.text(5, self.reason) }
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.runID.isEmpty { writer.text(3, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2864,13 +3249,13 @@ extension Temporal.UnpauseWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -2901,7 +3286,7 @@ extension Temporal.ListWorkflowExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2911,11 +3296,11 @@ extension Temporal.ListWorkflowExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListWorkflowExecutionsRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(4, self.query) }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -2942,7 +3327,7 @@ extension Temporal.ListWorkflowExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -2950,10 +3335,9 @@ extension Temporal.ListWorkflowExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_executions = self.executions.count
-        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -2993,7 +3377,7 @@ extension Temporal.ListOpenWorkflowExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3004,12 +3388,16 @@ extension Temporal.ListOpenWorkflowExecutionsRequest: ProtobufMessage {
             filters: try Filters.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.maximum_page_size = self.maximumPageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.start_time_filter = writer.message(self.startTimeFilter)
-        self.filters?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.filters {
+        case .typeFilter(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .executionFilter(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        default: break
+        }
+        if let value = self.startTimeFilter { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.maximumPageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.maximumPageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3019,17 +3407,6 @@ extension Temporal.ListOpenWorkflowExecutionsRequest.Filters {
         case 5: .executionFilter(try FieldReader.present(raw.pointee.execution_filter, "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest.execution_filter"))
         case 6: .typeFilter(try FieldReader.present(raw.pointee.type_filter, "temporal.api.workflowservice.v1.ListOpenWorkflowExecutionsRequest.type_filter"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.ListOpenWorkflowExecutionsRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .executionFilter(let value):
-            raw.pointee.filters_case.rawValue = 5
-            raw.pointee.execution_filter = writer.present(value)
-        case .typeFilter(let value):
-            raw.pointee.filters_case.rawValue = 6
-            raw.pointee.type_filter = writer.present(value)
         }
     }
 }
@@ -3057,7 +3434,7 @@ extension Temporal.ListOpenWorkflowExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3065,10 +3442,9 @@ extension Temporal.ListOpenWorkflowExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_executions = self.executions.count
-        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -3109,7 +3485,7 @@ extension Temporal.ListClosedWorkflowExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3120,12 +3496,17 @@ extension Temporal.ListClosedWorkflowExecutionsRequest: ProtobufMessage {
             filters: try Filters.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.maximum_page_size = self.maximumPageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.start_time_filter = writer.message(self.startTimeFilter)
-        self.filters?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.filters {
+        case .statusFilter(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
+        case .typeFilter(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .executionFilter(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        default: break
+        }
+        if let value = self.startTimeFilter { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.maximumPageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.maximumPageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3136,20 +3517,6 @@ extension Temporal.ListClosedWorkflowExecutionsRequest.Filters {
         case 6: .typeFilter(try FieldReader.present(raw.pointee.type_filter, "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest.type_filter"))
         case 7: .statusFilter(try FieldReader.present(raw.pointee.status_filter, "temporal.api.workflowservice.v1.ListClosedWorkflowExecutionsRequest.status_filter"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.ListClosedWorkflowExecutionsRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .executionFilter(let value):
-            raw.pointee.filters_case.rawValue = 5
-            raw.pointee.execution_filter = writer.present(value)
-        case .typeFilter(let value):
-            raw.pointee.filters_case.rawValue = 6
-            raw.pointee.type_filter = writer.present(value)
-        case .statusFilter(let value):
-            raw.pointee.filters_case.rawValue = 7
-            raw.pointee.status_filter = writer.present(value)
         }
     }
 }
@@ -3177,7 +3544,7 @@ extension Temporal.ListClosedWorkflowExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3185,10 +3552,9 @@ extension Temporal.ListClosedWorkflowExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_executions = self.executions.count
-        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -3219,7 +3585,7 @@ extension Temporal.ScanWorkflowExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3229,11 +3595,11 @@ extension Temporal.ScanWorkflowExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ScanWorkflowExecutionsRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(4, self.query) }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3260,7 +3626,7 @@ extension Temporal.ScanWorkflowExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3268,10 +3634,9 @@ extension Temporal.ScanWorkflowExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_executions = self.executions.count
-        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -3293,13 +3658,13 @@ extension Temporal.GetSearchAttributesRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3324,16 +3689,15 @@ extension Temporal.GetSearchAttributesResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             keys: try FieldReader.map(raw.pointee.n_keys, raw.pointee.keys) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflowservice.v1.GetSearchAttributesResponse.keys"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_keys = self.keys.count
-        raw.pointee.keys = writer.map(self.keys, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__get_search_attributes_response__keys_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.keys.isEmpty { for (key, element) in FieldWriter.descending(self.keys) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -3360,7 +3724,7 @@ extension Temporal.CountWorkflowExecutionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3368,9 +3732,9 @@ extension Temporal.CountWorkflowExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountWorkflowExecutionsRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3397,7 +3761,7 @@ extension Temporal.CountWorkflowExecutionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3405,10 +3769,9 @@ extension Temporal.CountWorkflowExecutionsResponse: ProtobufMessage {
             groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.CountWorkflowExecutionsResponse.groups") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.count = self.count
-        raw.pointee.n_groups = self.groups.count
-        raw.pointee.groups = writer.list(self.groups) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }
 }
 
@@ -3434,10 +3797,9 @@ extension Temporal.CountWorkflowExecutionsResponse.AggregationGroup: ProtobufMap
             count: raw.pointee.count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_group_values = self.groupValues.count
-        raw.pointee.group_values = writer.list(self.groupValues) { element in writer.present(element) }
-        raw.pointee.count = self.count
+    public func write(to writer: inout FieldWriter) {
+        if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
+        for element in self.groupValues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -3472,7 +3834,7 @@ extension Temporal.RespondQueryTaskCompletedRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3484,13 +3846,13 @@ extension Temporal.RespondQueryTaskCompletedRequest: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.completed_type = .init(rawValue: .init(truncatingIfNeeded: self.completedType.rawValue))
-        raw.pointee.query_result = writer.bytes(self.queryResult)
-        raw.pointee.error_message = writer.bytes(self.errorMessage)
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(7, self.failure) }
+        if !self.namespace.isEmpty { writer.text(6, self.namespace) }
+        if !self.errorMessage.isEmpty { writer.bytes(4, self.errorMessage) }
+        if !self.queryResult.isEmpty { writer.bytes(3, self.queryResult) }
+        if self.completedType.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.completedType.rawValue)) }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -3512,13 +3874,13 @@ extension Temporal.RespondQueryTaskCompletedResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3545,7 +3907,7 @@ extension Temporal.ResetStickyTaskQueueRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3553,9 +3915,9 @@ extension Temporal.ResetStickyTaskQueueRequest: ProtobufMessage {
             execution: try FieldReader.message(raw.pointee.execution))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3577,13 +3939,13 @@ extension Temporal.ResetStickyTaskQueueResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3622,7 +3984,7 @@ extension Temporal.ShutdownWorkerRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3636,16 +3998,15 @@ extension Temporal.ShutdownWorkerRequest: ProtobufMessage {
             taskQueueTypes: try FieldReader.list(raw.pointee.n_task_queue_types, raw.pointee.task_queue_types) { (element) throws(DecodingFailure) in Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: element.rawValue)) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.sticky_task_queue = writer.text(self.stickyTaskQueue)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.worker_heartbeat = writer.bytes(self.workerHeartbeat)
-        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.n_task_queue_types = self.taskQueueTypes.count
-        raw.pointee.task_queue_types = writer.list(self.taskQueueTypes) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.taskQueueTypes.isEmpty { let mark = writer.count; for element in self.taskQueueTypes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(8, since: mark) }
+        if !self.taskQueue.isEmpty { writer.text(7, self.taskQueue) }
+        if !self.workerInstanceKey.isEmpty { writer.text(6, self.workerInstanceKey) }
+        if !self.workerHeartbeat.isEmpty { writer.bytes(5, self.workerHeartbeat) }
+        if !self.reason.isEmpty { writer.text(4, self.reason) }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if !self.stickyTaskQueue.isEmpty { writer.text(2, self.stickyTaskQueue) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3667,13 +4028,13 @@ extension Temporal.ShutdownWorkerResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3700,7 +4061,7 @@ extension Temporal.RecordWorkerHeartbeatRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3708,10 +4069,9 @@ extension Temporal.RecordWorkerHeartbeatRequest: ProtobufMessage {
             workerHeartbeat: try FieldReader.list(raw.pointee.n_worker_heartbeat, raw.pointee.worker_heartbeat) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.n_worker_heartbeat = self.workerHeartbeat.count
-        raw.pointee.worker_heartbeat = writer.list(self.workerHeartbeat) { element in writer.bytes(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.workerHeartbeat.reversed() { writer.bytes(3, element) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3733,13 +4093,13 @@ extension Temporal.RecordWorkerHeartbeatResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -3770,7 +4130,7 @@ extension Temporal.ListWorkersRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3780,11 +4140,11 @@ extension Temporal.ListWorkersRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListWorkersRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(4, self.query) }
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3813,7 +4173,7 @@ extension Temporal.ListWorkersResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3822,12 +4182,10 @@ extension Temporal.ListWorkersResponse: ProtobufMessage {
             workers: try FieldReader.list(raw.pointee.n_workers, raw.pointee.workers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListWorkersResponse.workers") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_workers_info = self.workersInfo.count
-        raw.pointee.workers_info = writer.list(self.workersInfo) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
-        raw.pointee.n_workers = self.workers.count
-        raw.pointee.workers = writer.list(self.workers) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.workers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.workersInfo.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -3854,7 +4212,7 @@ extension Temporal.DescribeWorkerRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3862,9 +4220,9 @@ extension Temporal.DescribeWorkerRequest: ProtobufMessage {
             workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.DescribeWorkerRequest.worker_instance_key"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
+    public func write(to writer: inout FieldWriter) {
+        if !self.workerInstanceKey.isEmpty { writer.text(2, self.workerInstanceKey) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3889,15 +4247,15 @@ extension Temporal.DescribeWorkerResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             workerInfo: try FieldReader.message(raw.pointee.worker_info))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.worker_info = writer.message(self.workerInfo)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.workerInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -3928,7 +4286,7 @@ extension Temporal.QueryWorkflowRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3938,11 +4296,11 @@ extension Temporal.QueryWorkflowRequest: ProtobufMessage {
             queryRejectCondition: Temporal.QueryRejectCondition(rawValue: Int32(truncatingIfNeeded: raw.pointee.query_reject_condition.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.query = writer.message(self.query)
-        raw.pointee.query_reject_condition = .init(rawValue: .init(truncatingIfNeeded: self.queryRejectCondition.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.queryRejectCondition.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.queryRejectCondition.rawValue)) }
+        if let value = self.query { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -3969,7 +4327,7 @@ extension Temporal.QueryWorkflowResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -3977,9 +4335,9 @@ extension Temporal.QueryWorkflowResponse: ProtobufMessage {
             queryRejected: try FieldReader.message(raw.pointee.query_rejected))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.query_result = writer.bytes(self.queryResult)
-        raw.pointee.query_rejected = writer.message(self.queryRejected)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.queryRejected { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.queryResult.isEmpty { writer.bytes(1, self.queryResult) }
     }
 }
 
@@ -4006,7 +4364,7 @@ extension Temporal.DescribeWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4014,9 +4372,9 @@ extension Temporal.DescribeWorkflowExecutionRequest: ProtobufMessage {
             execution: try FieldReader.message(raw.pointee.execution))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4055,7 +4413,7 @@ extension Temporal.DescribeWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4069,19 +4427,15 @@ extension Temporal.DescribeWorkflowExecutionResponse: ProtobufMessage {
             pendingNexusOperations: try FieldReader.list(raw.pointee.n_pending_nexus_operations, raw.pointee.pending_nexus_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeWorkflowExecutionResponse.pending_nexus_operations") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.execution_config = writer.message(self.executionConfig)
-        raw.pointee.workflow_execution_info = writer.message(self.workflowExecutionInfo)
-        raw.pointee.n_pending_activities = self.pendingActivities.count
-        raw.pointee.pending_activities = writer.list(self.pendingActivities) { element in writer.present(element) }
-        raw.pointee.n_pending_children = self.pendingChildren.count
-        raw.pointee.pending_children = writer.list(self.pendingChildren) { element in writer.present(element) }
-        raw.pointee.pending_workflow_task = writer.message(self.pendingWorkflowTask)
-        raw.pointee.workflow_extended_info = writer.message(self.workflowExtendedInfo)
-        raw.pointee.n_callbacks = self.callbacks.count
-        raw.pointee.callbacks = writer.list(self.callbacks) { element in writer.present(element) }
-        raw.pointee.n_pending_nexus_operations = self.pendingNexusOperations.count
-        raw.pointee.pending_nexus_operations = writer.list(self.pendingNexusOperations) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.workflowExtendedInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        for element in self.pendingNexusOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
+        for element in self.callbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.pendingWorkflowTask { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        for element in self.pendingChildren.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        for element in self.pendingActivities.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if let value = self.workflowExecutionInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if let value = self.executionConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -4118,7 +4472,7 @@ extension Temporal.PollNexusTaskQueueRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4131,15 +4485,14 @@ extension Temporal.PollNexusTaskQueueRequest: ProtobufMessage {
             deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.worker_instance_key = writer.text(self.workerInstanceKey)
-        raw.pointee.n_worker_heartbeat = self.workerHeartbeat.count
-        raw.pointee.worker_heartbeat = writer.list(self.workerHeartbeat) { element in writer.bytes(element) }
-        raw.pointee.worker_version_capabilities = writer.bytes(self.workerVersionCapabilities)
-        raw.pointee.deployment_options = writer.bytes(self.deploymentOptions)
+    public func write(to writer: inout FieldWriter) {
+        if !self.workerInstanceKey.isEmpty { writer.text(8, self.workerInstanceKey) }
+        for element in self.workerHeartbeat.reversed() { writer.bytes(7, element) }
+        if !self.deploymentOptions.isEmpty { writer.bytes(6, self.deploymentOptions) }
+        if !self.workerVersionCapabilities.isEmpty { writer.bytes(4, self.workerVersionCapabilities) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4166,7 +4519,7 @@ extension Temporal.PollNexusTaskQueueResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4174,9 +4527,9 @@ extension Temporal.PollNexusTaskQueueResponse: ProtobufMessage {
             request: try FieldReader.message(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.request = writer.message(self.request)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }
 }
 
@@ -4207,7 +4560,7 @@ extension Temporal.RespondNexusTaskCompletedRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4217,11 +4570,11 @@ extension Temporal.RespondNexusTaskCompletedRequest: ProtobufMessage {
             response: try FieldReader.message(raw.pointee.response))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.response = writer.message(self.response)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.response { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.taskToken.isEmpty { writer.bytes(3, self.taskToken) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4243,13 +4596,13 @@ extension Temporal.RespondNexusTaskCompletedResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -4282,7 +4635,7 @@ extension Temporal.RespondNexusTaskFailedRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4293,12 +4646,12 @@ extension Temporal.RespondNexusTaskFailedRequest: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.task_token = writer.bytes(self.taskToken)
-        raw.pointee.error = writer.message(self.error)
-        raw.pointee.failure = writer.bytes(self.failure)
+    public func write(to writer: inout FieldWriter) {
+        if !self.failure.isEmpty { writer.bytes(5, self.failure) }
+        if let value = self.error { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.taskToken.isEmpty { writer.bytes(3, self.taskToken) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4320,13 +4673,13 @@ extension Temporal.RespondNexusTaskFailedResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -4371,7 +4724,7 @@ extension Temporal.DescribeTaskQueueRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4388,19 +4741,18 @@ extension Temporal.DescribeTaskQueueRequest: ProtobufMessage {
             reportConfig: raw.pointee.report_config != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
-        raw.pointee.task_queue_type = .init(rawValue: .init(truncatingIfNeeded: self.taskQueueType.rawValue))
-        raw.pointee.report_stats = self.reportStats ? 1 : 0
-        raw.pointee.include_task_queue_status = self.includeTaskQueueStatus ? 1 : 0
-        raw.pointee.api_mode = .init(rawValue: .init(truncatingIfNeeded: self.apiMode.rawValue))
-        raw.pointee.versions = writer.message(self.versions)
-        raw.pointee.n_task_queue_types = self.taskQueueTypes.count
-        raw.pointee.task_queue_types = writer.list(self.taskQueueTypes) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
-        raw.pointee.report_pollers = self.reportPollers ? 1 : 0
-        raw.pointee.report_task_reachability = self.reportTaskReachability ? 1 : 0
-        raw.pointee.report_config = self.reportConfig ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.reportConfig { writer.varint(11, self.reportConfig ? 1 : 0) }
+        if self.reportTaskReachability { writer.varint(10, self.reportTaskReachability ? 1 : 0) }
+        if self.reportPollers { writer.varint(9, self.reportPollers ? 1 : 0) }
+        if self.reportStats { writer.varint(8, self.reportStats ? 1 : 0) }
+        if !self.taskQueueTypes.isEmpty { let mark = writer.count; for element in self.taskQueueTypes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(7, since: mark) }
+        if let value = self.versions { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if self.apiMode.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.apiMode.rawValue)) }
+        if self.includeTaskQueueStatus { writer.varint(4, self.includeTaskQueueStatus ? 1 : 0) }
+        if self.taskQueueType.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.taskQueueType.rawValue)) }
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4439,7 +4791,7 @@ extension Temporal.DescribeTaskQueueResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4453,18 +4805,15 @@ extension Temporal.DescribeTaskQueueResponse: ProtobufMessage {
             statsByPriorityKey: try FieldReader.map(raw.pointee.n_stats_by_priority_key, raw.pointee.stats_by_priority_key) { (entry) throws(DecodingFailure) in (entry.pointee.key, try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_pollers = self.pollers.count
-        raw.pointee.pollers = writer.list(self.pollers) { element in writer.present(element) }
-        raw.pointee.stats = writer.message(self.stats)
-        raw.pointee.task_queue_status = writer.message(self.taskQueueStatus)
-        raw.pointee.n_versions_info = self.versionsInfo.count
-        raw.pointee.versions_info = writer.map(self.versionsInfo, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__describe_task_queue_response__versions_info_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.present(value) }
-        raw.pointee.versioning_info = writer.message(self.versioningInfo)
-        raw.pointee.config = writer.message(self.config)
-        raw.pointee.effective_rate_limit = writer.message(self.effectiveRateLimit)
-        raw.pointee.n_stats_by_priority_key = self.statsByPriorityKey.count
-        raw.pointee.stats_by_priority_key = writer.map(self.statsByPriorityKey, <) { (entry, key, value) in temporal__api__workflowservice__v1__describe_task_queue_response__stats_by_priority_key_entry__init(entry); entry.pointee.key = key; entry.pointee.value = writer.present(value) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.statsByPriorityKey.isEmpty { for (key, element) in FieldWriter.descending(self.statsByPriorityKey) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if key != 0 { writer.varint(1, UInt64(truncatingIfNeeded: key)) }; writer.header(8, since: entry) } }
+        if let value = self.effectiveRateLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.config { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.stats { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.versioningInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.versionsInfo.isEmpty { for (key, element) in FieldWriter.descending(self.versionsInfo) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
+        if let value = self.taskQueueStatus { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        for element in self.pollers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -4490,27 +4839,57 @@ extension Temporal.DescribeTaskQueueResponse.EffectiveRateLimit: ProtobufMapped 
             rateLimitSource: Temporal.RateLimitSource(rawValue: Int32(truncatingIfNeeded: raw.pointee.rate_limit_source.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.requests_per_second = self.requestsPerSecond
-        raw.pointee.rate_limit_source = .init(rawValue: .init(truncatingIfNeeded: self.rateLimitSource.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.rateLimitSource.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.rateLimitSource.rawValue)) }
+        if self.requestsPerSecond != 0 { writer.fixed32(1, self.requestsPerSecond.bitPattern) }
     }
 }
 
 extension Temporal {
     public struct UpdateWorkflowExecutionRequest: ComparedByEncoding {
-        public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var firstExecutionRunID: String
-        public var waitPolicy: Temporal.WaitPolicy?
-        public var request: Temporal.Request?
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var namespace: String
+            @usableFromInline var workflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var firstExecutionRunID: String
+            @usableFromInline var waitPolicy: Temporal.WaitPolicy?
+            @usableFromInline var request: Temporal.Request?
+            init(namespace: String, workflowExecution: Temporal.WorkflowExecution?, firstExecutionRunID: String, waitPolicy: Temporal.WaitPolicy?, request: Temporal.Request?) {
+                self.namespace = namespace
+                self.workflowExecution = workflowExecution
+                self.firstExecutionRunID = firstExecutionRunID
+                self.waitPolicy = waitPolicy
+                self.request = request
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var namespace: String {
+            _read { yield _fields.namespace }
+            _modify { _own(); yield &_fields.namespace }
+        }
+        @inlinable public var workflowExecution: Temporal.WorkflowExecution? {
+            _read { yield _fields.workflowExecution }
+            _modify { _own(); yield &_fields.workflowExecution }
+        }
+        @inlinable public var firstExecutionRunID: String {
+            _read { yield _fields.firstExecutionRunID }
+            _modify { _own(); yield &_fields.firstExecutionRunID }
+        }
+        @inlinable public var waitPolicy: Temporal.WaitPolicy? {
+            _read { yield _fields.waitPolicy }
+            _modify { _own(); yield &_fields.waitPolicy }
+        }
+        @inlinable public var request: Temporal.Request? {
+            _read { yield _fields.request }
+            _modify { _own(); yield &_fields.request }
+        }
 
         public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, firstExecutionRunID: String = "", waitPolicy: Temporal.WaitPolicy? = nil, request: Temporal.Request? = nil) {
-            self.namespace = namespace
-            self.workflowExecution = workflowExecution
-            self.firstExecutionRunID = firstExecutionRunID
-            self.waitPolicy = waitPolicy
-            self.request = request
+            _fields = Fields(namespace: namespace, workflowExecution: workflowExecution, firstExecutionRunID: firstExecutionRunID, waitPolicy: waitPolicy, request: request)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, workflowExecution: _fields.workflowExecution, firstExecutionRunID: _fields.firstExecutionRunID, waitPolicy: _fields.waitPolicy, request: _fields.request) }
     }
 }
 
@@ -4525,7 +4904,7 @@ extension Temporal.UpdateWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4536,12 +4915,12 @@ extension Temporal.UpdateWorkflowExecutionRequest: ProtobufMessage {
             request: try FieldReader.message(raw.pointee.request))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.first_execution_run_id = writer.text(self.firstExecutionRunID)
-        raw.pointee.wait_policy = writer.message(self.waitPolicy)
-        raw.pointee.request = writer.message(self.request)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.waitPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.firstExecutionRunID.isEmpty { writer.text(3, self.firstExecutionRunID) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4574,7 +4953,7 @@ extension Temporal.UpdateWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4585,12 +4964,12 @@ extension Temporal.UpdateWorkflowExecutionResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.update_ref = writer.message(self.updateRef)
-        raw.pointee.outcome = writer.bytes(self.outcome)
-        raw.pointee.stage = .init(rawValue: .init(truncatingIfNeeded: self.stage.rawValue))
-        raw.pointee.link = writer.message(self.link)
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(5, self.propagatedNexusSerializationContext) }
+        if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.stage.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.stage.rawValue)) }
+        if !self.outcome.isEmpty { writer.bytes(2, self.outcome) }
+        if let value = self.updateRef { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -4621,7 +5000,7 @@ extension Temporal.PollWorkflowExecutionUpdateRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4631,11 +5010,11 @@ extension Temporal.PollWorkflowExecutionUpdateRequest: ProtobufMessage {
             waitPolicy: try FieldReader.message(raw.pointee.wait_policy))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.update_ref = writer.message(self.updateRef)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.wait_policy = writer.message(self.waitPolicy)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.waitPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.updateRef { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4666,7 +5045,7 @@ extension Temporal.PollWorkflowExecutionUpdateResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4676,11 +5055,11 @@ extension Temporal.PollWorkflowExecutionUpdateResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.outcome = writer.bytes(self.outcome)
-        raw.pointee.stage = .init(rawValue: .init(truncatingIfNeeded: self.stage.rawValue))
-        raw.pointee.update_ref = writer.message(self.updateRef)
-        raw.pointee.propagated_nexus_serialization_context = writer.bytes(self.propagatedNexusSerializationContext)
+    public func write(to writer: inout FieldWriter) {
+        if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(4, self.propagatedNexusSerializationContext) }
+        if let value = self.updateRef { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.stage.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.stage.rawValue)) }
+        if !self.outcome.isEmpty { writer.bytes(1, self.outcome) }
     }
 }
 
@@ -4707,7 +5086,7 @@ extension Temporal.ExecuteMultiOperationRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4715,10 +5094,9 @@ extension Temporal.ExecuteMultiOperationRequest: ProtobufMessage {
             operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ExecuteMultiOperationRequest.operations") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.n_operations = self.operations.count
-        raw.pointee.operations = writer.list(self.operations) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.operations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4748,8 +5126,12 @@ extension Temporal.ExecuteMultiOperationRequest.Operation: ProtobufMapped {
             operation: try Operation.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.operation?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.operation {
+        case .updateWorkflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .startWorkflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -4759,17 +5141,6 @@ extension Temporal.ExecuteMultiOperationRequest.Operation.Operation {
         case 1: .startWorkflow(try FieldReader.present(raw.pointee.start_workflow, "temporal.api.workflowservice.v1.ExecuteMultiOperationRequest.Operation.start_workflow"))
         case 2: .updateWorkflow(try FieldReader.present(raw.pointee.update_workflow, "temporal.api.workflowservice.v1.ExecuteMultiOperationRequest.Operation.update_workflow"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.ExecuteMultiOperationRequest.Operation.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .startWorkflow(let value):
-            raw.pointee.operation_case.rawValue = 1
-            raw.pointee.start_workflow = writer.present(value)
-        case .updateWorkflow(let value):
-            raw.pointee.operation_case.rawValue = 2
-            raw.pointee.update_workflow = writer.present(value)
         }
     }
 }
@@ -4795,16 +5166,15 @@ extension Temporal.ExecuteMultiOperationResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             responses: try FieldReader.list(raw.pointee.n_responses, raw.pointee.responses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ExecuteMultiOperationResponse.responses") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_responses = self.responses.count
-        raw.pointee.responses = writer.list(self.responses) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.responses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -4834,8 +5204,12 @@ extension Temporal.ExecuteMultiOperationResponse.Response: ProtobufMapped {
             response: try Response.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        self.response?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.response {
+        case .updateWorkflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
+        case .startWorkflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
+        default: break
+        }
     }
 }
 
@@ -4845,17 +5219,6 @@ extension Temporal.ExecuteMultiOperationResponse.Response.Response {
         case 1: .startWorkflow(try FieldReader.present(raw.pointee.start_workflow, "temporal.api.workflowservice.v1.ExecuteMultiOperationResponse.Response.start_workflow"))
         case 2: .updateWorkflow(try FieldReader.present(raw.pointee.update_workflow, "temporal.api.workflowservice.v1.ExecuteMultiOperationResponse.Response.update_workflow"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.ExecuteMultiOperationResponse.Response.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .startWorkflow(let value):
-            raw.pointee.response_case.rawValue = 1
-            raw.pointee.start_workflow = writer.present(value)
-        case .updateWorkflow(let value):
-            raw.pointee.response_case.rawValue = 2
-            raw.pointee.update_workflow = writer.present(value)
         }
     }
 }
@@ -4897,7 +5260,7 @@ extension Temporal.UpdateTaskQueueConfigRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -4912,18 +5275,16 @@ extension Temporal.UpdateTaskQueueConfigRequest: ProtobufMessage {
             updateQueueConcurrencyLimit: try FieldReader.message(raw.pointee.update_queue_concurrency_limit))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.task_queue = writer.text(self.taskQueue)
-        raw.pointee.task_queue_type = .init(rawValue: .init(truncatingIfNeeded: self.taskQueueType.rawValue))
-        raw.pointee.update_queue_rate_limit = writer.message(self.updateQueueRateLimit)
-        raw.pointee.update_fairness_key_rate_limit_default = writer.message(self.updateFairnessKeyRateLimitDefault)
-        raw.pointee.n_set_fairness_weight_overrides = self.setFairnessWeightOverrides.count
-        raw.pointee.set_fairness_weight_overrides = writer.map(self.setFairnessWeightOverrides, FieldWriter.precedes) { (entry, key, value) in temporal__api__workflowservice__v1__update_task_queue_config_request__set_fairness_weight_overrides_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = value }
-        raw.pointee.n_unset_fairness_weight_overrides = self.unsetFairnessWeightOverrides.count
-        raw.pointee.unset_fairness_weight_overrides = writer.list(self.unsetFairnessWeightOverrides) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.update_queue_concurrency_limit = writer.message(self.updateQueueConcurrencyLimit)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.updateQueueConcurrencyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        for element in self.unsetFairnessWeightOverrides.reversed() { writer.text(8, element) }
+        if !self.setFairnessWeightOverrides.isEmpty { for (key, element) in FieldWriter.descending(self.setFairnessWeightOverrides) { let entry = writer.count; if element != 0 { writer.fixed32(2, element.bitPattern) }; if !key.isEmpty { writer.text(1, key) }; writer.header(7, since: entry) } }
+        if let value = self.updateFairnessKeyRateLimitDefault { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if let value = self.updateQueueRateLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if self.taskQueueType.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.taskQueueType.rawValue)) }
+        if !self.taskQueue.isEmpty { writer.text(3, self.taskQueue) }
+        if !self.identity.isEmpty { writer.text(2, self.identity) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -4949,9 +5310,9 @@ extension Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate: ProtobufMapped 
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.RateLimitUpdate.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.rate_limit = writer.message(self.rateLimit)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if let value = self.rateLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -4977,9 +5338,9 @@ extension Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate: Protobuf
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate.reason"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.concurrency_limit = writer.message(self.concurrencyLimit)
-        raw.pointee.reason = writer.text(self.reason)
+    public func write(to writer: inout FieldWriter) {
+        if !self.reason.isEmpty { writer.text(2, self.reason) }
+        if let value = self.concurrencyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -5004,15 +5365,15 @@ extension Temporal.UpdateTaskQueueConfigResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             config: try FieldReader.message(raw.pointee.config))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.config = writer.message(self.config)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.config { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -5039,7 +5400,7 @@ extension Temporal.ListTaskQueuePartitionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5047,9 +5408,9 @@ extension Temporal.ListTaskQueuePartitionsRequest: ProtobufMessage {
             taskQueue: try FieldReader.message(raw.pointee.task_queue))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.task_queue = writer.message(self.taskQueue)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5076,7 +5437,7 @@ extension Temporal.ListTaskQueuePartitionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5084,11 +5445,9 @@ extension Temporal.ListTaskQueuePartitionsResponse: ProtobufMessage {
             workflowTaskQueuePartitions: try FieldReader.list(raw.pointee.n_workflow_task_queue_partitions, raw.pointee.workflow_task_queue_partitions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListTaskQueuePartitionsResponse.workflow_task_queue_partitions") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_activity_task_queue_partitions = self.activityTaskQueuePartitions.count
-        raw.pointee.activity_task_queue_partitions = writer.list(self.activityTaskQueuePartitions) { element in writer.present(element) }
-        raw.pointee.n_workflow_task_queue_partitions = self.workflowTaskQueuePartitions.count
-        raw.pointee.workflow_task_queue_partitions = writer.list(self.workflowTaskQueuePartitions) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.workflowTaskQueuePartitions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        for element in self.activityTaskQueuePartitions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -5144,7 +5503,7 @@ extension Temporal.StartBatchOperationRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5158,17 +5517,29 @@ extension Temporal.StartBatchOperationRequest: ProtobufMessage {
             targetExecutions: try FieldReader.list(raw.pointee.n_target_executions, raw.pointee.target_executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.StartBatchOperationRequest.target_executions") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.visibility_query = writer.text(self.visibilityQuery)
-        raw.pointee.job_id = writer.text(self.jobID)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.n_executions = self.executions.count
-        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
-        raw.pointee.max_operations_per_second = self.maxOperationsPerSecond
-        self.operation?.store(in: raw, writer)
-        raw.pointee.n_target_executions = self.targetExecutions.count
-        raw.pointee.target_executions = writer.list(self.targetExecutions) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.targetExecutions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(22, since: mark) } }
+        switch self.operation {
+        case .deleteActivitiesOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(21, since: mark) }
+        case .terminateActivitiesOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(20, since: mark) }
+        case .cancelActivitiesOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(19, since: mark) }
+        case .updateActivityOptionsOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) }
+        case .resetActivitiesOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) }
+        case .unpauseActivitiesOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) }
+        case .updateWorkflowOptionsOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) }
+        case .resetOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
+        case .deletionOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) }
+        case .cancellationOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) }
+        case .signalOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) }
+        case .terminationOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
+        default: break
+        }
+        if self.maxOperationsPerSecond != 0 { writer.fixed32(6, self.maxOperationsPerSecond.bitPattern) }
+        for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.reason.isEmpty { writer.text(4, self.reason) }
+        if !self.jobID.isEmpty { writer.text(3, self.jobID) }
+        if !self.visibilityQuery.isEmpty { writer.text(2, self.visibilityQuery) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5188,47 +5559,6 @@ extension Temporal.StartBatchOperationRequest.Operation {
         case 20: .terminateActivitiesOperation(try FieldReader.present(raw.pointee.terminate_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.terminate_activities_operation"))
         case 21: .deleteActivitiesOperation(try FieldReader.present(raw.pointee.delete_activities_operation, "temporal.api.workflowservice.v1.StartBatchOperationRequest.delete_activities_operation"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.StartBatchOperationRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .terminationOperation(let value):
-            raw.pointee.operation_case.rawValue = 10
-            raw.pointee.termination_operation = writer.present(value)
-        case .signalOperation(let value):
-            raw.pointee.operation_case.rawValue = 11
-            raw.pointee.signal_operation = writer.present(value)
-        case .cancellationOperation(let value):
-            raw.pointee.operation_case.rawValue = 12
-            raw.pointee.cancellation_operation = writer.present(value)
-        case .deletionOperation(let value):
-            raw.pointee.operation_case.rawValue = 13
-            raw.pointee.deletion_operation = writer.present(value)
-        case .resetOperation(let value):
-            raw.pointee.operation_case.rawValue = 14
-            raw.pointee.reset_operation = writer.present(value)
-        case .updateWorkflowOptionsOperation(let value):
-            raw.pointee.operation_case.rawValue = 15
-            raw.pointee.update_workflow_options_operation = writer.present(value)
-        case .unpauseActivitiesOperation(let value):
-            raw.pointee.operation_case.rawValue = 16
-            raw.pointee.unpause_activities_operation = writer.present(value)
-        case .resetActivitiesOperation(let value):
-            raw.pointee.operation_case.rawValue = 17
-            raw.pointee.reset_activities_operation = writer.present(value)
-        case .updateActivityOptionsOperation(let value):
-            raw.pointee.operation_case.rawValue = 18
-            raw.pointee.update_activity_options_operation = writer.present(value)
-        case .cancelActivitiesOperation(let value):
-            raw.pointee.operation_case.rawValue = 19
-            raw.pointee.cancel_activities_operation = writer.present(value)
-        case .terminateActivitiesOperation(let value):
-            raw.pointee.operation_case.rawValue = 20
-            raw.pointee.terminate_activities_operation = writer.present(value)
-        case .deleteActivitiesOperation(let value):
-            raw.pointee.operation_case.rawValue = 21
-            raw.pointee.delete_activities_operation = writer.present(value)
         }
     }
 }
@@ -5251,13 +5581,13 @@ extension Temporal.StartBatchOperationResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -5288,7 +5618,7 @@ extension Temporal.StopBatchOperationRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5298,11 +5628,11 @@ extension Temporal.StopBatchOperationRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.StopBatchOperationRequest.identity"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.job_id = writer.text(self.jobID)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.identity = writer.text(self.identity)
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(4, self.identity) }
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if !self.jobID.isEmpty { writer.text(2, self.jobID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5324,13 +5654,13 @@ extension Temporal.StopBatchOperationResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -5357,7 +5687,7 @@ extension Temporal.DescribeBatchOperationRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5365,9 +5695,9 @@ extension Temporal.DescribeBatchOperationRequest: ProtobufMessage {
             jobID: try FieldReader.text(raw.pointee.job_id, "temporal.api.workflowservice.v1.DescribeBatchOperationRequest.job_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.job_id = writer.text(self.jobID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.jobID.isEmpty { writer.text(2, self.jobID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5414,7 +5744,7 @@ extension Temporal.DescribeBatchOperationResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5432,20 +5762,19 @@ extension Temporal.DescribeBatchOperationResponse: ProtobufMessage {
             executions: try FieldReader.list(raw.pointee.n_executions, raw.pointee.executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeBatchOperationResponse.executions") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.operation_type = .init(rawValue: .init(truncatingIfNeeded: self.operationType.rawValue))
-        raw.pointee.job_id = writer.text(self.jobID)
-        raw.pointee.state = .init(rawValue: .init(truncatingIfNeeded: self.state.rawValue))
-        raw.pointee.start_time = writer.message(self.startTime)
-        raw.pointee.close_time = writer.message(self.closeTime)
-        raw.pointee.total_operation_count = self.totalOperationCount
-        raw.pointee.complete_operation_count = self.completeOperationCount
-        raw.pointee.failure_operation_count = self.failureOperationCount
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.query = writer.text(self.query)
-        raw.pointee.n_executions = self.executions.count
-        raw.pointee.executions = writer.list(self.executions) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(12, since: mark) } }
+        if !self.query.isEmpty { writer.text(11, self.query) }
+        if !self.reason.isEmpty { writer.text(10, self.reason) }
+        if !self.identity.isEmpty { writer.text(9, self.identity) }
+        if self.failureOperationCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.failureOperationCount)) }
+        if self.completeOperationCount != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.completeOperationCount)) }
+        if self.totalOperationCount != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.totalOperationCount)) }
+        if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if self.state.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.state.rawValue)) }
+        if !self.jobID.isEmpty { writer.text(2, self.jobID) }
+        if self.operationType.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.operationType.rawValue)) }
     }
 }
 
@@ -5474,7 +5803,7 @@ extension Temporal.ListBatchOperationsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5483,10 +5812,10 @@ extension Temporal.ListBatchOperationsRequest: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.page_size = self.pageSize
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
+        if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5513,7 +5842,7 @@ extension Temporal.ListBatchOperationsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5521,10 +5850,9 @@ extension Temporal.ListBatchOperationsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.n_operation_info = self.operationInfo.count
-        raw.pointee.operation_info = writer.list(self.operationInfo) { element in writer.present(element) }
-        raw.pointee.next_page_token = writer.bytes(self.nextPageToken)
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
+        for element in self.operationInfo.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -5565,7 +5893,7 @@ extension Temporal.ResetWorkflowExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5580,18 +5908,16 @@ extension Temporal.ResetWorkflowExecutionRequest: ProtobufMessage {
             postResetOperations: try FieldReader.list(raw.pointee.n_post_reset_operations, raw.pointee.post_reset_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ResetWorkflowExecutionRequest.post_reset_operations") })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_execution = writer.message(self.workflowExecution)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.workflow_task_finish_event_id = self.workflowTaskFinishEventID
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.reset_reapply_type = .init(rawValue: .init(truncatingIfNeeded: self.resetReapplyType.rawValue))
-        raw.pointee.n_reset_reapply_exclude_types = self.resetReapplyExcludeTypes.count
-        raw.pointee.reset_reapply_exclude_types = writer.list(self.resetReapplyExcludeTypes) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.n_post_reset_operations = self.postResetOperations.count
-        raw.pointee.post_reset_operations = writer.list(self.postResetOperations) { element in writer.present(element) }
+    public func write(to writer: inout FieldWriter) {
+        if !self.identity.isEmpty { writer.text(9, self.identity) }
+        for element in self.postResetOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
+        if !self.resetReapplyExcludeTypes.isEmpty { let mark = writer.count; for element in self.resetReapplyExcludeTypes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(7, since: mark) }
+        if self.resetReapplyType.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.resetReapplyType.rawValue)) }
+        if !self.requestID.isEmpty { writer.text(5, self.requestID) }
+        if self.workflowTaskFinishEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.workflowTaskFinishEventID)) }
+        if !self.reason.isEmpty { writer.text(3, self.reason) }
+        if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5616,15 +5942,15 @@ extension Temporal.ResetWorkflowExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.ResetWorkflowExecutionResponse.run_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.run_id = writer.text(self.runID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
 }
 
@@ -5661,7 +5987,7 @@ extension Temporal.PauseActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5674,14 +6000,14 @@ extension Temporal.PauseActivityExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.PauseActivityExecutionRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(8, self.requestID) }
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.runID.isEmpty { writer.text(4, self.runID) }
+        if !self.activityID.isEmpty { writer.text(3, self.activityID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5703,13 +6029,13 @@ extension Temporal.PauseActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -5748,7 +6074,7 @@ extension Temporal.UnpauseActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5762,15 +6088,15 @@ extension Temporal.UnpauseActivityExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.UnpauseActivityExecutionRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.jitter = writer.message(self.jitter)
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(11, self.requestID) }
+        if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if !self.reason.isEmpty { writer.text(8, self.reason) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.runID.isEmpty { writer.text(4, self.runID) }
+        if !self.activityID.isEmpty { writer.text(3, self.activityID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5792,13 +6118,13 @@ extension Temporal.UnpauseActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -5841,7 +6167,7 @@ extension Temporal.ResetActivityExecutionRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5857,17 +6183,17 @@ extension Temporal.ResetActivityExecutionRequest: ProtobufMessage {
             resetHeartbeat: raw.pointee.reset_heartbeat != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.keep_paused = self.keepPaused ? 1 : 0
-        raw.pointee.jitter = writer.message(self.jitter)
-        raw.pointee.restore_original_options = self.restoreOriginalOptions ? 1 : 0
-        raw.pointee.request_id = writer.text(self.requestID)
-        raw.pointee.reset_heartbeat = self.resetHeartbeat ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.resetHeartbeat { writer.varint(11, self.resetHeartbeat ? 1 : 0) }
+        if !self.requestID.isEmpty { writer.text(10, self.requestID) }
+        if self.restoreOriginalOptions { writer.varint(8, self.restoreOriginalOptions ? 1 : 0) }
+        if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if self.keepPaused { writer.varint(6, self.keepPaused ? 1 : 0) }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.runID.isEmpty { writer.text(4, self.runID) }
+        if !self.activityID.isEmpty { writer.text(3, self.activityID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5889,13 +6215,13 @@ extension Temporal.ResetActivityExecutionResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -5936,7 +6262,7 @@ extension Temporal.UpdateActivityExecutionOptionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -5951,16 +6277,16 @@ extension Temporal.UpdateActivityExecutionOptionsRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.UpdateActivityExecutionOptionsRequest.request_id"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.workflow_id = writer.text(self.workflowID)
-        raw.pointee.activity_id = writer.text(self.activityID)
-        raw.pointee.run_id = writer.text(self.runID)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.activity_options = writer.message(self.activityOptions)
-        raw.pointee.update_mask = writer.message(self.updateMask)
-        raw.pointee.restore_original = self.restoreOriginal ? 1 : 0
-        raw.pointee.request_id = writer.text(self.requestID)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(10, self.requestID) }
+        if self.restoreOriginal { writer.varint(8, self.restoreOriginal ? 1 : 0) }
+        if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if !self.identity.isEmpty { writer.text(5, self.identity) }
+        if !self.runID.isEmpty { writer.text(4, self.runID) }
+        if !self.activityID.isEmpty { writer.text(3, self.activityID) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -5985,15 +6311,15 @@ extension Temporal.UpdateActivityExecutionOptionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             activityOptions: try FieldReader.message(raw.pointee.activity_options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.activity_options = writer.message(self.activityOptions)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -6035,7 +6361,7 @@ extension Temporal.PauseActivityRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -6047,13 +6373,17 @@ extension Temporal.PauseActivityRequest: ProtobufMessage {
             activity: try Activity.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reason = writer.text(self.reason)
-        raw.pointee.request_id = writer.text(self.requestID)
-        self.activity?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(7, self.requestID) }
+        if !self.reason.isEmpty { writer.text(6, self.reason) }
+        switch self.activity {
+        case .type(let value)?: writer.text(5, value)
+        case .id(let value)?: writer.text(4, value)
+        default: break
+        }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -6063,17 +6393,6 @@ extension Temporal.PauseActivityRequest.Activity {
         case 4: .id(try FieldReader.text(raw.pointee.id, "temporal.api.workflowservice.v1.PauseActivityRequest.id"))
         case 5: .type(try FieldReader.text(raw.pointee.type, "temporal.api.workflowservice.v1.PauseActivityRequest.type"))
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.PauseActivityRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .id(let value):
-            raw.pointee.activity_case.rawValue = 4
-            raw.pointee.id = writer.textEvenIfEmpty(value)
-        case .type(let value):
-            raw.pointee.activity_case.rawValue = 5
-            raw.pointee.type = writer.textEvenIfEmpty(value)
         }
     }
 }
@@ -6096,13 +6415,13 @@ extension Temporal.PauseActivityResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -6147,7 +6466,7 @@ extension Temporal.UnpauseActivityRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -6160,14 +6479,19 @@ extension Temporal.UnpauseActivityRequest: ProtobufMessage {
             jitter: try FieldReader.message(raw.pointee.jitter))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.identity = writer.text(self.identity)
-        self.activity?.store(in: raw, writer)
-        raw.pointee.reset_attempts = self.resetAttempts ? 1 : 0
-        raw.pointee.reset_heartbeat = self.resetHeartbeat ? 1 : 0
-        raw.pointee.jitter = writer.message(self.jitter)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
+        if self.resetHeartbeat { writer.varint(8, self.resetHeartbeat ? 1 : 0) }
+        if self.resetAttempts { writer.varint(7, self.resetAttempts ? 1 : 0) }
+        switch self.activity {
+        case .unpauseAll(let value)?: writer.varint(6, value ? 1 : 0)
+        case .type(let value)?: writer.text(5, value)
+        case .id(let value)?: writer.text(4, value)
+        default: break
+        }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -6178,20 +6502,6 @@ extension Temporal.UnpauseActivityRequest.Activity {
         case 5: .type(try FieldReader.text(raw.pointee.type, "temporal.api.workflowservice.v1.UnpauseActivityRequest.type"))
         case 6: .unpauseAll(raw.pointee.unpause_all != 0)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.UnpauseActivityRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .id(let value):
-            raw.pointee.activity_case.rawValue = 4
-            raw.pointee.id = writer.textEvenIfEmpty(value)
-        case .type(let value):
-            raw.pointee.activity_case.rawValue = 5
-            raw.pointee.type = writer.textEvenIfEmpty(value)
-        case .unpauseAll(let value):
-            raw.pointee.activity_case.rawValue = 6
-            raw.pointee.unpause_all = value ? 1 : 0
         }
     }
 }
@@ -6214,13 +6524,13 @@ extension Temporal.UnpauseActivityResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -6267,7 +6577,7 @@ extension Temporal.ResetActivityRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -6281,15 +6591,23 @@ extension Temporal.ResetActivityRequest: ProtobufMessage {
             jitter: try FieldReader.message(raw.pointee.jitter))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.reset_heartbeat = self.resetHeartbeat ? 1 : 0
-        raw.pointee.keep_paused = self.keepPaused ? 1 : 0
-        raw.pointee.restore_original_options = self.restoreOriginalOptions ? 1 : 0
-        self.activity?.store(in: raw, writer)
-        raw.pointee.jitter = writer.message(self.jitter)
+    public func write(to writer: inout FieldWriter) {
+        switch self.activity {
+        case .matchAll(let value)?: writer.varint(10, value ? 1 : 0)
+        default: break
+        }
+        if self.restoreOriginalOptions { writer.varint(9, self.restoreOriginalOptions ? 1 : 0) }
+        if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
+        if self.keepPaused { writer.varint(7, self.keepPaused ? 1 : 0) }
+        if self.resetHeartbeat { writer.varint(6, self.resetHeartbeat ? 1 : 0) }
+        switch self.activity {
+        case .type(let value)?: writer.text(5, value)
+        case .id(let value)?: writer.text(4, value)
+        default: break
+        }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -6300,20 +6618,6 @@ extension Temporal.ResetActivityRequest.Activity {
         case 5: .type(try FieldReader.text(raw.pointee.type, "temporal.api.workflowservice.v1.ResetActivityRequest.type"))
         case 10: .matchAll(raw.pointee.match_all != 0)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.ResetActivityRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .id(let value):
-            raw.pointee.activity_case.rawValue = 4
-            raw.pointee.id = writer.textEvenIfEmpty(value)
-        case .type(let value):
-            raw.pointee.activity_case.rawValue = 5
-            raw.pointee.type = writer.textEvenIfEmpty(value)
-        case .matchAll(let value):
-            raw.pointee.activity_case.rawValue = 10
-            raw.pointee.match_all = value ? 1 : 0
         }
     }
 }
@@ -6336,13 +6640,13 @@ extension Temporal.ResetActivityResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init()
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -6387,7 +6691,7 @@ extension Temporal.UpdateActivityOptionsRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -6400,14 +6704,22 @@ extension Temporal.UpdateActivityOptionsRequest: ProtobufMessage {
             activity: try Activity.load(raw))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.execution = writer.message(self.execution)
-        raw.pointee.identity = writer.text(self.identity)
-        raw.pointee.activity_options = writer.message(self.activityOptions)
-        raw.pointee.update_mask = writer.message(self.updateMask)
-        raw.pointee.restore_original = self.restoreOriginal ? 1 : 0
-        self.activity?.store(in: raw, writer)
+    public func write(to writer: inout FieldWriter) {
+        switch self.activity {
+        case .matchAll(let value)?: writer.varint(9, value ? 1 : 0)
+        default: break
+        }
+        if self.restoreOriginal { writer.varint(8, self.restoreOriginal ? 1 : 0) }
+        switch self.activity {
+        case .type(let value)?: writer.text(7, value)
+        case .id(let value)?: writer.text(6, value)
+        default: break
+        }
+        if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.identity.isEmpty { writer.text(3, self.identity) }
+        if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -6418,20 +6730,6 @@ extension Temporal.UpdateActivityOptionsRequest.Activity {
         case 7: .type(try FieldReader.text(raw.pointee.type, "temporal.api.workflowservice.v1.UpdateActivityOptionsRequest.type"))
         case 9: .matchAll(raw.pointee.match_all != 0)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Temporal.UpdateActivityOptionsRequest.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .id(let value):
-            raw.pointee.activity_case.rawValue = 6
-            raw.pointee.id = writer.textEvenIfEmpty(value)
-        case .type(let value):
-            raw.pointee.activity_case.rawValue = 7
-            raw.pointee.type = writer.textEvenIfEmpty(value)
-        case .matchAll(let value):
-            raw.pointee.activity_case.rawValue = 9
-            raw.pointee.match_all = value ? 1 : 0
         }
     }
 }
@@ -6457,15 +6755,15 @@ extension Temporal.UpdateActivityOptionsResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             activityOptions: try FieldReader.message(raw.pointee.activity_options))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.activity_options = writer.message(self.activityOptions)
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -6492,7 +6790,7 @@ extension Temporal.CountWorkersRequest: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -6500,9 +6798,9 @@ extension Temporal.CountWorkersRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountWorkersRequest.query"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.namespace_ = writer.text(self.namespace)
-        raw.pointee.query = writer.text(self.query)
+    public func write(to writer: inout FieldWriter) {
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -6527,15 +6825,15 @@ extension Temporal.CountWorkersResponse: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             count: raw.pointee.count)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.count = self.count
+    public func write(to writer: inout FieldWriter) {
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }
 }
 

@@ -104,7 +104,7 @@ extension Numbers: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -136,46 +136,33 @@ extension Numbers: ProtobufMessage {
             bools: try FieldReader.list(raw.pointee.n_bools, raw.pointee.bools) { (element) throws(DecodingFailure) in element != 0 })
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.a_double = self.aDouble
-        raw.pointee.a_float = self.aFloat
-        raw.pointee.an_int32 = self.anInt32
-        raw.pointee.an_int64 = self.anInt64
-        raw.pointee.a_uint32 = self.aUint32
-        raw.pointee.a_uint64 = self.aUint64
-        raw.pointee.a_sint32 = self.aSint32
-        raw.pointee.a_sint64 = self.aSint64
-        raw.pointee.a_fixed32 = self.aFixed32
-        raw.pointee.a_fixed64 = self.aFixed64
-        raw.pointee.a_sfixed32 = self.aSfixed32
-        raw.pointee.a_sfixed64 = self.aSfixed64
-        raw.pointee.a_bool = self.aBool ? 1 : 0
-        raw.pointee.n_doubles = self.doubles.count
-        raw.pointee.doubles = writer.numbers(self.doubles)
-        raw.pointee.n_floats = self.floats.count
-        raw.pointee.floats = writer.numbers(self.floats)
-        raw.pointee.n_int32s = self.int32s.count
-        raw.pointee.int32s = writer.numbers(self.int32s)
-        raw.pointee.n_int64s = self.int64s.count
-        raw.pointee.int64s = writer.numbers(self.int64s)
-        raw.pointee.n_uint32s = self.uint32s.count
-        raw.pointee.uint32s = writer.numbers(self.uint32s)
-        raw.pointee.n_uint64s = self.uint64s.count
-        raw.pointee.uint64s = writer.numbers(self.uint64s)
-        raw.pointee.n_sint32s = self.sint32s.count
-        raw.pointee.sint32s = writer.numbers(self.sint32s)
-        raw.pointee.n_sint64s = self.sint64s.count
-        raw.pointee.sint64s = writer.numbers(self.sint64s)
-        raw.pointee.n_fixed32s = self.fixed32s.count
-        raw.pointee.fixed32s = writer.numbers(self.fixed32s)
-        raw.pointee.n_fixed64s = self.fixed64s.count
-        raw.pointee.fixed64s = writer.numbers(self.fixed64s)
-        raw.pointee.n_sfixed32s = self.sfixed32s.count
-        raw.pointee.sfixed32s = writer.numbers(self.sfixed32s)
-        raw.pointee.n_sfixed64s = self.sfixed64s.count
-        raw.pointee.sfixed64s = writer.numbers(self.sfixed64s)
-        raw.pointee.n_bools = self.bools.count
-        raw.pointee.bools = writer.list(self.bools) { element in element ? 1 : 0 }
+    public func write(to writer: inout FieldWriter) {
+        if !self.bools.isEmpty { let mark = writer.count; for element in self.bools.reversed() { writer.write(varint: element ? 1 : 0) }; writer.header(33, since: mark) }
+        if !self.sfixed64s.isEmpty { let mark = writer.count; for element in self.sfixed64s.reversed() { writer.write(fixed64: UInt64(bitPattern: element)) }; writer.header(32, since: mark) }
+        if !self.sfixed32s.isEmpty { let mark = writer.count; for element in self.sfixed32s.reversed() { writer.write(fixed32: UInt32(bitPattern: element)) }; writer.header(31, since: mark) }
+        if !self.fixed64s.isEmpty { let mark = writer.count; for element in self.fixed64s.reversed() { writer.write(fixed64: element) }; writer.header(30, since: mark) }
+        if !self.fixed32s.isEmpty { let mark = writer.count; for element in self.fixed32s.reversed() { writer.write(fixed32: element) }; writer.header(29, since: mark) }
+        if !self.sint64s.isEmpty { let mark = writer.count; for element in self.sint64s.reversed() { writer.write(varint: UInt64(bitPattern: (element << 1) ^ (element >> 63))) }; writer.header(28, since: mark) }
+        if !self.sint32s.isEmpty { let mark = writer.count; for element in self.sint32s.reversed() { writer.write(varint: UInt64(UInt32(bitPattern: (element << 1) ^ (element >> 31)))) }; writer.header(27, since: mark) }
+        if !self.uint64s.isEmpty { let mark = writer.count; for element in self.uint64s.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(26, since: mark) }
+        if !self.uint32s.isEmpty { let mark = writer.count; for element in self.uint32s.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(25, since: mark) }
+        if !self.int64s.isEmpty { let mark = writer.count; for element in self.int64s.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(24, since: mark) }
+        if !self.int32s.isEmpty { let mark = writer.count; for element in self.int32s.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(23, since: mark) }
+        if !self.floats.isEmpty { let mark = writer.count; for element in self.floats.reversed() { writer.write(fixed32: element.bitPattern) }; writer.header(22, since: mark) }
+        if !self.doubles.isEmpty { let mark = writer.count; for element in self.doubles.reversed() { writer.write(fixed64: element.bitPattern) }; writer.header(21, since: mark) }
+        if self.aBool { writer.varint(13, self.aBool ? 1 : 0) }
+        if self.aSfixed64 != 0 { writer.fixed64(12, UInt64(bitPattern: self.aSfixed64)) }
+        if self.aSfixed32 != 0 { writer.fixed32(11, UInt32(bitPattern: self.aSfixed32)) }
+        if self.aFixed64 != 0 { writer.fixed64(10, self.aFixed64) }
+        if self.aFixed32 != 0 { writer.fixed32(9, self.aFixed32) }
+        if self.aSint64 != 0 { writer.varint(8, UInt64(bitPattern: (self.aSint64 << 1) ^ (self.aSint64 >> 63))) }
+        if self.aSint32 != 0 { writer.varint(7, UInt64(UInt32(bitPattern: (self.aSint32 << 1) ^ (self.aSint32 >> 31)))) }
+        if self.aUint64 != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.aUint64)) }
+        if self.aUint32 != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.aUint32)) }
+        if self.anInt64 != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.anInt64)) }
+        if self.anInt32 != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.anInt32)) }
+        if self.aFloat != 0 { writer.fixed32(2, self.aFloat.bitPattern) }
+        if self.aDouble != 0 { writer.fixed64(1, self.aDouble.bitPattern) }
     }
 }
 
@@ -266,7 +253,7 @@ extension Everything: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
@@ -300,45 +287,44 @@ extension Everything: ProtobufMessage {
             far: raw.pointee.far != 0)
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.numbers = writer.message(self.numbers)
-        raw.pointee.text = writer.text(self.text)
-        raw.pointee.data = writer.bytes(self.data)
-        raw.pointee.colour = .init(rawValue: .init(truncatingIfNeeded: self.colour.rawValue))
-        raw.pointee.weekday = .init(rawValue: .init(truncatingIfNeeded: self.weekday.rawValue))
-        raw.pointee.inner = writer.message(self.inner)
-        raw.pointee.imported = writer.message(self.imported)
-        raw.pointee.n_texts = self.texts.count
-        raw.pointee.texts = writer.list(self.texts) { element in writer.textEvenIfEmpty(element) }
-        raw.pointee.n_datas = self.datas.count
-        raw.pointee.datas = writer.list(self.datas) { element in writer.bytes(element) }
-        raw.pointee.n_colours = self.colours.count
-        raw.pointee.colours = writer.list(self.colours) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
-        raw.pointee.n_weekdays = self.weekdays.count
-        raw.pointee.weekdays = writer.list(self.weekdays) { element in .init(rawValue: .init(truncatingIfNeeded: element.rawValue)) }
-        raw.pointee.n_inners = self.inners.count
-        raw.pointee.inners = writer.list(self.inners) { element in writer.present(element) }
-        raw.pointee.n_text_by_key = self.textByKey.count
-        raw.pointee.text_by_key = writer.map(self.textByKey, FieldWriter.precedes) { (entry, key, value) in raftoral__test__everything__text_by_key_entry__init(entry); entry.pointee.key = writer.text(key); entry.pointee.value = writer.text(value) }
-        raw.pointee.n_inner_by_key = self.innerByKey.count
-        raw.pointee.inner_by_key = writer.map(self.innerByKey, <) { (entry, key, value) in raftoral__test__everything__inner_by_key_entry__init(entry); entry.pointee.key = key; entry.pointee.value = writer.present(value) }
-        raw.pointee.n_double_by_key = self.doubleByKey.count
-        raw.pointee.double_by_key = writer.map(self.doubleByKey, FieldWriter.precedes) { (entry, key, value) in raftoral__test__everything__double_by_key_entry__init(entry); entry.pointee.key = key ? 1 : 0; entry.pointee.value = value }
-        raw.pointee.n_data_by_key = self.dataByKey.count
-        raw.pointee.data_by_key = writer.map(self.dataByKey, <) { (entry, key, value) in raftoral__test__everything__data_by_key_entry__init(entry); entry.pointee.key = key; entry.pointee.value = writer.bytes(value) }
-        raw.pointee.n_colour_by_key = self.colourByKey.count
-        raw.pointee.colour_by_key = writer.map(self.colourByKey, <) { (entry, key, value) in raftoral__test__everything__colour_by_key_entry__init(entry); entry.pointee.key = key; entry.pointee.value = .init(rawValue: .init(truncatingIfNeeded: value.rawValue)) }
-        self.choice?.store(in: raw, writer)
-        if let value = self.maybeNumber { raw.pointee._maybe_number_case.rawValue = 41; raw.pointee.maybe_number = value }
-        if let value = self.perhapsText { raw.pointee._perhaps_text_case.rawValue = 42; raw.pointee.perhaps_text = writer.textEvenIfEmpty(value) }
-        if let value = self.perhapsInner { raw.pointee._perhaps_inner_case.rawValue = 43; raw.pointee.perhaps_inner = writer.present(value) }
-        raw.pointee.untouched = writer.bytes(self.untouched)
-        raw.pointee.default_ = self.default ? 1 : 0
-        raw.pointee.class_ = self.class
-        raw.pointee.in = writer.text(self.in)
-        raw.pointee.`self` = writer.text(self.self_)
-        raw.pointee.somecamelcase = self.someCamelCase
-        raw.pointee.far = self.far ? 1 : 0
+    public func write(to writer: inout FieldWriter) {
+        if self.far { writer.varint(536870911, self.far ? 1 : 0) }
+        if self.someCamelCase != 0 { writer.varint(65, UInt64(truncatingIfNeeded: self.someCamelCase)) }
+        if !self.self_.isEmpty { writer.text(64, self.self_) }
+        if !self.in.isEmpty { writer.text(63, self.in) }
+        if self.class != 0 { writer.varint(62, UInt64(truncatingIfNeeded: self.class)) }
+        if self.default { writer.varint(61, self.default ? 1 : 0) }
+        if !self.untouched.isEmpty { writer.bytes(51, self.untouched) }
+        if let value = self.perhapsInner { do { let mark = writer.count; value.write(to: &writer); writer.header(43, since: mark) } }
+        if let value = self.perhapsText { writer.text(42, value) }
+        if let value = self.maybeNumber { writer.varint(41, UInt64(truncatingIfNeeded: value)) }
+        switch self.choice {
+        case .chosenNumber(let value)?: writer.varint(37, UInt64(truncatingIfNeeded: value))
+        case .chosenColour(let value)?: writer.varint(36, UInt64(truncatingIfNeeded: value.rawValue))
+        case .chosenBool(let value)?: writer.varint(35, value ? 1 : 0)
+        case .chosenDouble(let value)?: writer.fixed64(34, value.bitPattern)
+        case .chosenInner(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(33, since: mark) }
+        case .chosenData(let value)?: writer.bytes(32, value)
+        case .chosenText(let value)?: writer.text(31, value)
+        default: break
+        }
+        if !self.colourByKey.isEmpty { for (key, element) in FieldWriter.descending(self.colourByKey) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if key != 0 { writer.varint(1, UInt64(bitPattern: (key << 1) ^ (key >> 63))) }; writer.header(25, since: entry) } }
+        if !self.dataByKey.isEmpty { for (key, element) in FieldWriter.descending(self.dataByKey) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if key != 0 { writer.varint(1, UInt64(truncatingIfNeeded: key)) }; writer.header(24, since: entry) } }
+        if !self.doubleByKey.isEmpty { for (key, element) in FieldWriter.descending(self.doubleByKey) { let entry = writer.count; if element != 0 { writer.fixed64(2, element.bitPattern) }; if key { writer.varint(1, key ? 1 : 0) }; writer.header(23, since: entry) } }
+        if !self.innerByKey.isEmpty { for (key, element) in FieldWriter.descending(self.innerByKey) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if key != 0 { writer.varint(1, UInt64(truncatingIfNeeded: key)) }; writer.header(22, since: entry) } }
+        if !self.textByKey.isEmpty { for (key, element) in FieldWriter.descending(self.textByKey) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(21, since: entry) } }
+        for element in self.inners.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(15, since: mark) } }
+        if !self.weekdays.isEmpty { let mark = writer.count; for element in self.weekdays.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(14, since: mark) }
+        if !self.colours.isEmpty { let mark = writer.count; for element in self.colours.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(13, since: mark) }
+        for element in self.datas.reversed() { writer.bytes(12, element) }
+        for element in self.texts.reversed() { writer.text(11, element) }
+        if let value = self.imported { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.inner { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if self.weekday.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.weekday.rawValue)) }
+        if self.colour.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.colour.rawValue)) }
+        if !self.data.isEmpty { writer.bytes(3, self.data) }
+        if !self.text.isEmpty { writer.text(2, self.text) }
+        if let value = self.numbers { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
 
@@ -353,32 +339,6 @@ extension Everything.Choice {
         case 36: .chosenColour(Everything.Colour(rawValue: Int32(truncatingIfNeeded: raw.pointee.chosen_colour.rawValue)))
         case 37: .chosenNumber(raw.pointee.chosen_number)
         default: nil
-        }
-    }
-
-    func store(in raw: UnsafeMutablePointer<Everything.Raw>, _ writer: FieldWriter) {
-        switch self {
-        case .chosenText(let value):
-            raw.pointee.choice_case.rawValue = 31
-            raw.pointee.chosen_text = writer.textEvenIfEmpty(value)
-        case .chosenData(let value):
-            raw.pointee.choice_case.rawValue = 32
-            raw.pointee.chosen_data = writer.bytes(value)
-        case .chosenInner(let value):
-            raw.pointee.choice_case.rawValue = 33
-            raw.pointee.chosen_inner = writer.present(value)
-        case .chosenDouble(let value):
-            raw.pointee.choice_case.rawValue = 34
-            raw.pointee.chosen_double = value
-        case .chosenBool(let value):
-            raw.pointee.choice_case.rawValue = 35
-            raw.pointee.chosen_bool = value ? 1 : 0
-        case .chosenColour(let value):
-            raw.pointee.choice_case.rawValue = 36
-            raw.pointee.chosen_colour = .init(rawValue: .init(truncatingIfNeeded: value.rawValue))
-        case .chosenNumber(let value):
-            raw.pointee.choice_case.rawValue = 37
-            raw.pointee.chosen_number = value
         }
     }
 }
@@ -406,8 +366,8 @@ extension Everything.Inner: ProtobufMapped {
             colour: Everything.Colour(rawValue: Int32(truncatingIfNeeded: raw.pointee.colour.rawValue)))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.text = writer.text(self.text)
-        raw.pointee.colour = .init(rawValue: .init(truncatingIfNeeded: self.colour.rawValue))
+    public func write(to writer: inout FieldWriter) {
+        if self.colour.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.colour.rawValue)) }
+        if !self.text.isEmpty { writer.text(1, self.text) }
     }
 }

@@ -51,14 +51,14 @@ extension Imported: ProtobufMessage {
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
         self = try FieldReader.decode(bytes)
     }
-    public func encoded() -> [UInt8] { FieldWriter.encode(self) }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             name: try FieldReader.text(raw.pointee.name, "raftoral.test.Imported.name"))
     }
 
-    public func store(in raw: UnsafeMutablePointer<Raw>, _ writer: FieldWriter) {
-        raw.pointee.name = writer.text(self.name)
+    public func write(to writer: inout FieldWriter) {
+        if !self.name.isEmpty { writer.text(1, self.name) }
     }
 }

@@ -3,10 +3,10 @@
 set -euo pipefail
 # protobuf-c-compiler, protobuf-compiler and python3 (3.11 or newer) generate the messages.
 # libcurl is loaded at run time; its headers only check the constants of CSystemShims/CCurlShims.
-# libmimalloc2.0 and procps serve swift-build.sh.
+# Release builds link libjemalloc-dev. libmimalloc2.0 and procps serve swift-build.sh.
 packages=(libuv1-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libssl-dev
     libsqlite3-dev libmicrohttpd-dev libhttp-parser-dev zlib1g-dev libcurl4-openssl-dev pkg-config python3 python3-venv curl
-    libmimalloc2.0 procps tzdata "$@")
+    libjemalloc-dev libmimalloc2.0 procps tzdata "$@")
 
 missing=()
 for package in "${packages[@]}"; do

@@ -43,8 +43,9 @@ class Program:
 
     @cached_property
     def static_libraries(self) -> list[str]:
-        """The Debian packages whose archives scripts/dist.sh links."""
-        names = set(re.findall(r"\blib[\w-]+\.a\b", (ROOT / "scripts/dist.sh").read_text()))
+        """The Debian packages whose archives `make dist` links."""
+        scripts = "".join((ROOT / "scripts" / name).read_text() for name in ("dist.sh", "swift-build.sh"))
+        names = set(re.findall(r"\blib[\w-]+\.a\b", scripts))
         archives = [path for name in names for path in Path("/usr/lib").glob(f"*-linux-gnu/{name}")]
         return sorted({line.partition(":")[0] for line in output("dpkg-query", "--search", *archives).splitlines()})
 

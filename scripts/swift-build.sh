@@ -1,6 +1,29 @@
 #!/usr/bin/env bash
 # `swift build` with these arguments. Every 15 s it says what is being compiled, because SwiftPM is silent until a module is done.
+# The further argument --jemalloc links that allocator into the program.
 set -euo pipefail
+
+# As an object file, because Swift has the linker hide the symbols of archives. The C library would then keep its own `malloc`, and
+# the program would free that memory by jemalloc's `free`.
+jemalloc_object() {
+    local object archive
+    object=$(realpath -m "$(dirname "$0")/../.build/jemalloc.o")
+    archive=$(clang -print-file-name=libjemalloc_pic.a)
+    [ -f "$archive" ] || { echo "build: libjemalloc_pic.a is missing: run make deps" >&2; return 1; }
+    mkdir -p "$(dirname "$object")"
+    [ "$object" -nt "$archive" ] || ld -r --whole-archive "$archive" -o "$object" || return 1
+    echo "$object"
+}
+
+arguments=()
+for argument; do
+    if [ "$argument" = --jemalloc ]; then
+        object=$(jemalloc_object)
+        arguments+=(-Xlinker "$object")
+    else
+        arguments+=("$argument")
+    fi
+done
 
 progress() {
     local session modules second=0
@@ -16,4 +39,4 @@ progress >&2 2>/dev/null &
 # The compiler needs 15 % less time with this allocator. What it builds does not use it.
 allocator=$(/sbin/ldconfig -p | awk '/libmimalloc\.so/ { found = $NF } END { print found }') || true
 [ -z "$allocator" ] || export LD_PRELOAD=$allocator${LD_PRELOAD:+:$LD_PRELOAD} MIMALLOC_LARGE_OS_PAGES=1
-exec swift build "$@"
+exec swift build "${arguments[@]}"

@@ -440,6 +440,9 @@ public struct ReactorLimits: Sendable {
     public var jobCountPerTurnMax = 1024
     /// Threads for files and what else would block the loop.
     public var workThreadCountMax = 8
+    /// For so long the loop and the threads for files look for more work before they sleep, while their waits are that short. It
+    /// trades processor time for latency; 0 turns it off.
+    public var busyWaitMicrosecondsMax: UInt64 = 500
     /// Threads that ask the resolver. Each may be held up by it for long.
     public var resolverThreadCountMax = 4
     /// Threads for the bodies of steps that run off the loop. A body that blocks keeps its thread.

@@ -38,6 +38,13 @@ public final class EventLoop: @unchecked Sendable {
     private var jobs = Deque<LoopJob>()
     private var phase = Phase.open
     private var isStopping = false
+    private var busyWait: BusyWait
+    /// Since when no turn has had anything to do.
+    private var idleSince: Nanoseconds?
+    /// When the current poll began, if it only looks for work.
+    private var lookedAt: Nanoseconds?
+    /// The time of such polls that found nothing. libuv counts only sleep as idle.
+    private(set) var awakeIdleTime: Nanoseconds = 0
 
     /// The thread that runs the loop at the moment; 0 for none.
     private let owner = Atomic<UInt>(0)
@@ -66,7 +73,9 @@ public final class EventLoop: @unchecked Sendable {
         _ = brokenPipesAreErrors
         self.limits = limits
         callers = LoopCallers(limits: limits)
-        workThreads = WorkThreads(countMax: limits.workThreadCountMax)
+        busyWait = BusyWait(microsecondsMax: limits.busyWaitMicrosecondsMax)
+        workThreads = WorkThreads(
+            countMax: limits.workThreadCountMax, busyWaitMicrosecondsMax: limits.busyWaitMicrosecondsMax)
         resolverThreads = WorkThreads(countMax: limits.resolverThreadCountMax)
         stepThreads = StepThreads(countMax: limits.stepThreadCountMax)
         uvLoop = .allocate(capacity: 1)
@@ -238,13 +247,32 @@ public final class EventLoop: @unchecked Sendable {
 
     private func willPoll() {
         loopClock.beginTurn()
-        if !jobs.isEmpty || loopTurns.isRequested || !atTurnEnd.isEmpty {
+        if hasWork || staysAwake() {
             boundPoll(toMillisecond: 0)
         } else if let deadline = loopClock.nextDeadline() {
             // Rounded up: to wake early would mean to wake twice.
             boundPoll(toMillisecond: deadline / 1_000_000 + (deadline % 1_000_000 == 0 ? 0 : 1))
         } else {
             uv_timer_stop(pollBound)
+        }
+    }
+
+    private var hasWork: Bool { !jobs.isEmpty || loopTurns.isRequested || !atTurnEnd.isEmpty }
+
+    private func staysAwake() -> Bool {
+        let now = uv_hrtime()
+        let start = idleSince ?? now
+        idleSince = start
+        lookedAt = busyWait.yield(since: start, clock: uv_hrtime) ? now : nil
+        return lookedAt != nil
+    }
+
+    private func measureWait() {
+        let (now, looked) = (uv_hrtime(), lookedAt.take())
+        if !hasWork {
+            awakeIdleTime += now - (looked ?? now)
+        } else if let start = idleSince.take() {
+            busyWait.didWait(for: loopClock.now - min(start, loopClock.now))
         }
     }
 
@@ -255,6 +283,7 @@ public final class EventLoop: @unchecked Sendable {
 
     private func didPoll() {
         turnNumber += 1
+        measureWait()
         let actions = atTurnEnd
         atTurnEnd.removeAll()
         for action in actions { action() }

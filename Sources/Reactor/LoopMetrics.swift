@@ -12,7 +12,7 @@ extension EventLoop {
         exposition.counter("raftoral_loop_turns_total", "Turns of the event loop.", turnNumber)
         exposition.counter(
             "raftoral_loop_idle_seconds_total", "Time in which the event loop had nothing to do.",
-            Double(uv_metrics_idle_time(uvLoop)) / 1e9)
+            Double(uv_metrics_idle_time(uvLoop) + awakeIdleTime) / 1e9)
         exposition.counter(
             "raftoral_loop_connections_refused_total",
             "Connections closed at once, because too few descriptors were left.",

@@ -1,3 +1,4 @@
+import RaftoralCUV
 import DequeModule
 import Glibc
 import RaftoralBase
@@ -9,6 +10,7 @@ final class WorkThreads: @unchecked Sendable {
     // Unchecked, because all state is under `lock`.
     private let lock = Lock()
     private let countMax: Int
+    private let busyWaitMicrosecondsMax: UInt64
     private var waiting = Deque<Item>()
     private var threads: [WorkThread] = []
     private var idle: [WorkThread] = []
@@ -16,7 +18,9 @@ final class WorkThreads: @unchecked Sendable {
 
     typealias Item = @Sendable () -> Void
 
-    init(countMax: Int) { self.countMax = countMax }
+    init(countMax: Int, busyWaitMicrosecondsMax: UInt64 = 0) {
+        (self.countMax, self.busyWaitMicrosecondsMax) = (countMax, busyWaitMicrosecondsMax)
+    }
 
     var count: Int { lock.withLock { threads.count } }
 
@@ -56,6 +60,7 @@ final class WorkThreads: @unchecked Sendable {
 
     /// The life of a thread.
     fileprivate func serve(_ thread: WorkThread) {
+        var busyWait = BusyWait(microsecondsMax: busyWaitMicrosecondsMax)
         while true {
             lock.lock()
             if let item = waiting.popFirst() {
@@ -66,7 +71,7 @@ final class WorkThreads: @unchecked Sendable {
             } else {
                 idle.append(thread)
                 lock.unlock()
-                thread.sleep()
+                thread.waitForWake(&busyWait)
             }
         }
     }
@@ -106,7 +111,12 @@ private final class WorkThread: @unchecked Sendable {
 
     func wake() { sem_post(semaphore) }
 
-    func sleep() { _ = retrying { sem_wait(semaphore) } }
+    func waitForWake(_ busyWait: inout BusyWait) {
+        let start = uv_hrtime()
+        defer { busyWait.didWait(for: uv_hrtime() - start) }
+        while busyWait.yield(since: start, clock: uv_hrtime) { if sem_trywait(semaphore) == 0 { return } }
+        _ = retrying { sem_wait(semaphore) }
+    }
 
     func join() { pthread_join(handle, nil) }
 

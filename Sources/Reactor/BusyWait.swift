@@ -1,0 +1,53 @@
+import Glibc
+import RaftoralBase
+
+/// Decides whether a thread looks for what it expects instead of sleeping, because a wake-up takes as long as a fast disk's
+/// `fdatasync` (docs/internals/decisions/0017-threads-and-wakeups.md). It does so only while waits are short, and while no other
+/// thread needs the core for long.
+struct BusyWait {
+    /// Short waits after which a thread stays awake. The answers to the heartbeats of an idle cluster are fewer.
+    static let shortWaitCountMin = 8
+    /// A thread that loses its core for longer may have competitors. Asleep, it would have been preferred to them.
+    static let yieldMicrosecondsMax: UInt64 = 1_000
+    /// Two such losses within so many waits are no accident.
+    static let waitCountBetweenLossesMin = 16
+    /// For so long a thread that has met competitors sleeps at once.
+    static let restMilliseconds: UInt64 = 200
+
+    private let span: Nanoseconds
+    /// Rises with each short wait, and falls by `shortWaitCountMin` with a long one.
+    private var shortCount = 0
+    /// Of those without sleep, and the start of the last one.
+    private var waitCountSinceLoss = Self.waitCountBetweenLossesMin
+    private var countedStart: Nanoseconds = 0
+    private var restEnd: Nanoseconds = 0
+
+    init(microsecondsMax: UInt64) { span = min(microsecondsMax, 1_000_000) * 1_000 }
+
+    /// Whether the wait that began at `start` continues without sleep.
+    func continues(since start: Nanoseconds, now: Nanoseconds) -> Bool {
+        shortCount >= Self.shortWaitCountMin && now >= restEnd && now - min(now, start) < span
+    }
+
+    /// With or without sleep. The added half is for the wake-ups that staying awake would save.
+    mutating func didWait(for duration: Nanoseconds) {
+        let change = duration < span + span / 2 ? 1 : -Self.shortWaitCountMin
+        shortCount = min(max(0, shortCount + change), 2 * Self.shortWaitCountMin)
+    }
+
+    /// Lets other threads have the core, if the wait continues. False: the thread has to sleep.
+    mutating func yield(since start: Nanoseconds, clock: () -> Nanoseconds) -> Bool {
+        let now = clock()
+        guard continues(since: start, now: now) else { return false }
+        sched_yield()
+        if start != countedStart { (countedStart, waitCountSinceLoss) = (start, waitCountSinceLoss + 1) }
+        let end = clock()
+        if end - now > Self.yieldMicrosecondsMax * 1_000 {
+            if waitCountSinceLoss < Self.waitCountBetweenLossesMin {
+                restEnd = end + .milliseconds(Self.restMilliseconds)
+            }
+            waitCountSinceLoss = 0
+        }
+        return true
+    }
+}

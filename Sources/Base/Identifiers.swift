@@ -11,13 +11,23 @@ extension NumericIdentifier {
     @inlinable public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
     @inlinable public var description: String { String(rawValue) }
 
-    /// As the number itself, which the library hashes at once instead of by a `Hasher`: a third of the work for each
-    /// look into a dictionary. The hash is as hard to foresee.
+    /// One multiplication instead of SipHash, which takes 90 instructions. The cluster assigns these numbers, and each table has a
+    /// seed of its own.
     ///
     /// The underscore notwithstanding, this is a public requirement of `Hashable`, and the only way to that hash; there
     /// since Swift 4.2. A library without it would not compile this, so that nothing can go wrong unseen: then it is to
     /// be deleted, and all that is lost is speed.
-    @inlinable public func _rawHashValue(seed: Int) -> Int { rawValue._rawHashValue(seed: seed) }
+    @inlinable public func _rawHashValue(seed: Int) -> Int { rawValue.mixed(seed: seed) }
+}
+
+extension UInt64 {
+    /// A hash for numbers that no caller chooses.
+    @inlinable public func mixed(seed: Int) -> Int {
+        let (high, low) = (self ^ UInt64(truncatingIfNeeded: seed) ^ 0xA076_1D64_78BD_642F)
+            .multipliedFullWidth(by: 0xE703_7ED1_A0B4_28DB)
+        let folded = (high ^ low) &* 0x9E37_79B9_7F4A_7C15
+        return Int(truncatingIfNeeded: folded ^ folded &>> 32)
+    }
 }
 
 /// A member of the cluster, as group 0 assigned it. Never used twice; 0 stands for "none".
@@ -75,6 +85,11 @@ public struct RunID: Hashable, Comparable, Sendable, CustomStringConvertible {
     public init(group: GroupID, index: LogIndex) {
         self.group = group
         self.index = index
+    }
+
+    /// As `NumericIdentifier` has it.
+    @inlinable public func _rawHashValue(seed: Int) -> Int {
+        (index.rawValue ^ group.rawValue &<< 48).mixed(seed: seed)
     }
 
     /// Parses the text form; nil when `text` is not one.

@@ -68,10 +68,13 @@ final class RouteTable {
 
     /// Where `path` is, or would be.
     private func index(of path: UnsafeRawBufferPointer) -> Int {
-        // FNV-1a. The table holds our own paths only, so that nobody outside can make it degenerate.
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in path { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
-        var index = Int(truncatingIfNeeded: hash ^ (hash >> 32)) & (slots.count - 1)
+        // Of the length and the last 24 bytes, in which the names of methods differ. The table holds our own paths only, so
+        // nobody outside can make it degenerate.
+        var hash = path.count
+        for end in stride(from: path.count, through: max(8, path.count - 16), by: -8) {
+            hash = path.loadUnaligned(fromByteOffset: end - 8, as: UInt64.self).mixed(seed: hash)
+        }
+        var index = hash & (slots.count - 1)
         while let route = slots[index], !isEqual(route.bytes, path) { index = (index + 1) & (slots.count - 1) }
         return index
     }

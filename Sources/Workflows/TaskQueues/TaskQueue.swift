@@ -60,6 +60,15 @@ enum QueuedTask: Hashable {
         case .query: nil
         }
     }
+
+    /// As `NumericIdentifier` has it.
+    func _rawHashValue(seed: Int) -> Int {
+        switch self {
+        case .workflow(let run), .admission(let run): run.rawValue.mixed(seed: seed)
+        case .activity(let run, let eventID): (run.rawValue ^ UInt64(bitPattern: eventID) &<< 44).mixed(seed: seed)
+        case .query(let number): (~number).mixed(seed: seed)
+        }
+    }
 }
 
 /// A worker that waits for a task.

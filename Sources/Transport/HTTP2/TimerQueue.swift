@@ -13,11 +13,17 @@ protocol TimerQueueMember: AnyObject {
 final class TimerQueue {
     private struct Entry {
         var time: Nanoseconds
-        var member: any TimerQueueMember
+        /// The member's `timerIndex`. Moving a number costs no reference counting.
+        var slot: Int
     }
 
     private let clock: any Clock
     private var heap: [Entry] = []
+    /// By slot.
+    private var members: [(any TimerQueueMember)?] = []
+    /// By slot: where the heap has it.
+    private var places: [Int] = []
+    private var freeSlots: [Int] = []
     private var armedTime: Nanoseconds = .max
     private var timer: (any ScheduledTimer)?
     private var isFiring = false
@@ -31,26 +37,33 @@ final class TimerQueue {
     /// Wakes `member` at `time`, instead of an earlier set time. The queue keeps it alive until then.
     func set(_ member: any TimerQueueMember, at time: Nanoseconds) {
         if member.timerIndex >= 0 {
-            let index = member.timerIndex
+            let index = places[member.timerIndex]
             heap[index].time = time
             siftDown(siftUp(index))
         } else {
-            member.timerIndex = heap.count
-            heap.append(Entry(time: time, member: member))
+            let slot = freeSlots.popLast() ?? addSlot()
+            (member.timerIndex, members[slot]) = (slot, member)
+            heap.append(Entry(time: time, slot: slot))
             siftUp(heap.count - 1)
         }
         arm()
     }
 
+    private func addSlot() -> Int {
+        members.append(nil)
+        places.append(0)
+        return members.count - 1
+    }
+
     /// Harmless when `member` is not in the queue.
     func remove(_ member: any TimerQueueMember) {
-        let index = member.timerIndex
-        guard index >= 0 else { return }
-        member.timerIndex = -1
-        let last = heap.removeLast()
+        let slot = member.timerIndex
+        guard slot >= 0 else { return }
+        (member.timerIndex, members[slot]) = (-1, nil)
+        freeSlots.append(slot)
+        let (index, last) = (places[slot], heap.removeLast())
         guard index < heap.count else { return }
         heap[index] = last
-        last.member.timerIndex = index
         siftDown(siftUp(index))
     }
 
@@ -68,9 +81,9 @@ final class TimerQueue {
         armedTime = .max
         isFiring = true
         let now = clock.now
-        while let first = heap.first, first.time <= now {
-            remove(first.member)
-            first.member.timerFired()
+        while let first = heap.first, first.time <= now, let member = members[first.slot] {
+            remove(member)
+            member.timerFired()
         }
         isFiring = false
         arm()
@@ -106,7 +119,7 @@ final class TimerQueue {
 
     private func put(_ entry: Entry, at index: Int) {
         heap[index] = entry
-        entry.member.timerIndex = index
+        places[entry.slot] = index
     }
 }
 

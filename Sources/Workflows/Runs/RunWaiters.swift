@@ -18,7 +18,9 @@ final class RunWaiters {
         /// Answers the call when it can; false: it still waits.
         let answer: (Rejection?) -> Bool
         var timer: (any ScheduledTimer)?
-        fileprivate var key: UInt64 = 0
+        /// Those of one run are a ring, in the order of their arrival. Nil outside of it.
+        fileprivate var next: Waiter?
+        fileprivate unowned(unsafe) var previous: Waiter?
 
         init(_ call: any ServiceCall, followsChanges: Bool, answer: @escaping (Rejection?) -> Bool) {
             self.call = call
@@ -27,25 +29,31 @@ final class RunWaiters {
         }
     }
 
-    private var byRun: [LogIndex: [UInt64: Waiter]] = [:]
-    private var lastKey: UInt64 = 0
+    /// The oldest waiter of each run.
+    private var byRun: [LogIndex: Waiter] = [:]
     private(set) var count = 0
     private var followerCount = 0
 
+    deinit { for run in byRun.keys { for waiter in waiters(of: run) { waiter.next = nil } } }
+
     func add(_ waiter: Waiter, for run: LogIndex) {
-        lastKey += 1
-        waiter.key = lastKey
-        byRun[run, default: [:]][lastKey] = waiter
+        let first = byRun[run] ?? waiter
+        let last = first.previous ?? waiter
+        (waiter.previous, waiter.next) = (last, first)
+        (last.next, first.previous) = (waiter, waiter)
+        if first === waiter { byRun[run] = waiter }
         count += 1
         if waiter.followsChanges { followerCount += 1 }
     }
 
     func remove(_ waiter: Waiter, for run: LogIndex) {
-        guard byRun[run]?.removeValue(forKey: waiter.key) != nil else { return }
+        guard let next = waiter.next, let previous = waiter.previous else { return }
+        (previous.next, next.previous) = (next, previous)
+        (waiter.next, waiter.previous) = (nil, nil)
+        if byRun[run] === waiter { byRun[run] = next === waiter ? nil : next }
         waiter.timer.take()?.cancel()
         count -= 1
         if waiter.followsChanges { followerCount -= 1 }
-        if byRun[run]?.isEmpty == true { byRun[run] = nil }
     }
 
     func handle(_ effects: [ExecutionEffect]) {
@@ -77,7 +85,12 @@ final class RunWaiters {
         }
     }
 
-    private func waiters(of run: LogIndex) -> [Waiter] { byRun[run]?.values.ordered { $0.key < $1.key } ?? [] }
+    private func waiters(of run: LogIndex) -> [Waiter] {
+        guard let first = byRun[run] else { return [] }
+        var all = [first]
+        while let next = all[all.count - 1].next, next !== first { all.append(next) }
+        return all
+    }
 
     func recheck(_ run: LogIndex, _ rejection: Rejection? = nil) {
         for waiter in waiters(of: run) where waiter.answer(rejection) { remove(waiter, for: run) }

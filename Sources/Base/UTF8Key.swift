@@ -23,6 +23,9 @@ package struct UTF8Key: Hashable, Comparable, Sendable {
 
 extension String {
     package func isExactly(_ other: String) -> Bool {
+        // Short texts are within their two words, and copies of a long one point to the same storage.
+        typealias Words = (UInt64, UInt64)
+        if unsafeBitCast(self, to: Words.self) == unsafeBitCast(other, to: Words.self) { return true }
         guard utf8.count == other.utf8.count else { return false }
         let isEqual = utf8.withContiguousStorageIfAvailable { left in
             other.utf8.withContiguousStorageIfAvailable { right in
@@ -31,5 +34,15 @@ extension String {
             }
         }
         return (isEqual ?? nil) ?? utf8.elementsEqual(other.utf8)
+    }
+}
+
+extension String {
+    /// Whether it has U+0000, which texts of messages cannot carry.
+    package var hasNUL: Bool {
+        let found = utf8.withContiguousStorageIfAvailable { bytes in
+            bytes.baseAddress.map { memchr($0, 0, bytes.count) != nil } ?? false
+        }
+        return found ?? utf8.contains(0)
     }
 }

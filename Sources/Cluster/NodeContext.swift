@@ -62,6 +62,26 @@ package final class NodeContext {
 
     /// Unique in the cluster, because the incarnations of a node are.
     package func makeRequestID() -> String {
-        "\(id)-\(incarnation)-" + String(UInt64.random(in: 0 ... .max, using: &random), radix: 36)
+        let number = UInt64.random(in: 0 ... .max, using: &random)
+        return String(unsafeUninitializedCapacity: 14 + 21 + 21) { text in
+            // From the last digit to the first.
+            var count = 0
+            func add(_ value: UInt64, radix: UInt64) {
+                var rest = value
+                repeat {
+                    let digit = UInt8(truncatingIfNeeded: rest % radix)
+                    text[count] = digit < 10 ? UInt8(ascii: "0") + digit : UInt8(ascii: "a") - 10 + digit
+                    (count, rest) = (count + 1, rest / radix)
+                } while rest > 0
+                text[count] = UInt8(ascii: "-")
+                count += 1
+            }
+            add(number, radix: 36)
+            add(incarnation.rawValue, radix: 10)
+            add(id.rawValue, radix: 10)
+            var digits = text[..<(count - 1)]
+            digits.reverse()
+            return count - 1
+        }
     }
 }

@@ -33,7 +33,7 @@ extension ExecutionMachine {
             if case .start(let start) = command, !enter(start.namespace) {
                 throw .invalid("the namespace '\(start.namespace)' does not exist")
             }
-            if let run = enter(Target(command)) { change.receivers = Set(receivers(of: command, run)) }
+            if let run = enter(Target(command)) { change.allow(receivers(of: command, run)) }
             result = try perform(command, &change)
         } catch {
             result = .refused(error)
@@ -63,11 +63,13 @@ extension ExecutionMachine {
         if admit(&context) != nil { return (.duplicate, []) }
         if case .adoptFunctions(let adoption) = command { return (.done, convertRuns(adoption, context)) }
         var change = makeChange(context)
+        // Most entries have a few.
+        change.effects.reserveCapacity(4)
         resetPieces.dropAbandoned(at: change.now)
         var result = ExecutionResult.done
         do throws(ExecutionRejection) {
             guard enter(context.namespace) else { throw .namespaceNotFound(context.namespace) }
-            if let run = enter(Target(command)) { change.receivers = Set(receivers(of: command, run)) }
+            if let run = enter(Target(command)) { change.allow(receivers(of: command, run)) }
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
         } catch {
             result = .refused(error)

@@ -25,6 +25,8 @@ struct Change {
     /// Runs that have something to tell others.
     var senders: Deque<LogIndex> = []
 
+    mutating func allow(_ names: [RunName]) { if !names.isEmpty { receivers = Set(names) } }
+
     func context(in group: GroupID) -> ApplyContext { ApplyContext(group: group, index: index, timeMilliseconds: now) }
 
     /// The id of a run that the entry begins. Every node finds the same one.

@@ -26,7 +26,7 @@ public final class ExecutionMachine {
     package var deploymentChanges = DeploymentChanges()
     /// Nil once the group has nothing of release 0.1.0 in memory.
     public var formerRuns: (any FormerRuns)?
-    public package(set) var namespaces = Namespaces()
+    public let namespaces = Namespaces()
     /// The namespace of the entry that is being applied. Only the end of a Nexus operation reaches into another one.
     var scope: Namespace
     /// Of the entry that a feature is applying.
@@ -75,6 +75,13 @@ public final class ExecutionMachine {
         var taken: [Effect] = []
         swap(&taken, &functionEffects)
         return taken
+    }
+
+    /// The same, without a new array for each entry.
+    package func moveFunctionEffects(to effects: inout [Effect]) {
+        guard !functionEffects.isEmpty else { return }
+        effects.append(contentsOf: functionEffects)
+        functionEffects.removeAll(keepingCapacity: true)
     }
 
     /// Changes a run, and what this machine keeps about it.

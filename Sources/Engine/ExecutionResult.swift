@@ -47,13 +47,13 @@ public enum ExecutionResult: Equatable, Sendable {
     /// after this one.
     case completed(next: TaskToken?, activities: [TaskToken], resetEventID: Int64 = 0)
     case heartbeat(isCancelRequested: Bool, isPaused: Bool = false, isReset: Bool = false)
-    case options(Temporal.ActivityOptions)
-    case runOptions(Temporal.WorkflowExecutionOptions)
+    indirect case options(Temporal.ActivityOptions)
+    indirect case runOptions(Temporal.WorkflowExecutionOptions)
     /// Of a worker deployment, with the token that it has now.
     indirect case routed(before: DeploymentRouting, conflictToken: [UInt8])
     /// This proposal was applied before; whoever waited for it has its answer from then.
     case duplicate
-    case refused(ExecutionRejection)
+    indirect case refused(ExecutionRejection)
 }
 
 /// Why a command left the runs as they were, or failed the workflow task that it was to complete.

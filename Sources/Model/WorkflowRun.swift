@@ -165,6 +165,13 @@ public final class WorkflowRun {
         return index < records.count && records[index].position == position ? records[index] : nil
     }
 
+    /// The entry that has recorded the position. Nil: nothing is recorded there, or it is pending.
+    package func completingIndex(at position: UInt32) -> LogIndex? {
+        let place = index(of: position)
+        guard place < records.count, records[place].position == position, !records[place].isPending else { return nil }
+        return records[place].index
+    }
+
     /// Whether there is one, a pending timer included.
     package func hasRecord(at position: UInt32) -> Bool {
         let index = index(of: position)

@@ -16,7 +16,16 @@ import RaftoralModel
 #endif
 
 /// Something that a task of the run waits for: the record of a position, or a delay.
-typealias WaitID = UInt64
+struct WaitID: NumericIdentifier {
+    let rawValue: UInt64
+
+    /// Nil: it is a delay.
+    var position: UInt32? { UInt32(exactly: rawValue) }
+}
+
+extension WaitID {
+    init(_ position: UInt32) { self.init(rawValue: UInt64(position)) }
+}
 
 /// One node's execution of a run in one epoch: the user's function, replayed against the recorded history.
 ///
@@ -84,7 +93,7 @@ final class RunExecution {
     var unrecordedMarker: UInt32?
     let codec: (any PayloadCodec)?
 
-    private static let firstDelayID: WaitID = 1 << 32
+    private static let firstDelayID: UInt64 = 1 << 32
     /// Stands in the deliveries for the request to end.
     private static let cancellation = UInt32.max
     /// The function has been told to end: it gets no further than to undo what it has done.
@@ -164,7 +173,7 @@ final class RunExecution {
         }
         nextPosition += 1
         // Texts of the log end there.
-        guard !key.utf8.contains(0) else {
+        guard !key.hasNUL else {
             fail("the name of the \(kind) at position \(position) has a NUL character in it")
             throw CancellationError()
         }
@@ -216,7 +225,7 @@ final class RunExecution {
 
     func makeDelayID() -> WaitID {
         nextDelayID += 1
-        return nextDelayID - 1
+        return WaitID(rawValue: nextDelayID - 1)
     }
 
     /// Waits by the node's clock. Not durable.
@@ -260,10 +269,10 @@ final class RunExecution {
     /// A record has appeared: its waiter, if there is one, gets it when its turn comes.
     func recordEvent(at position: UInt32) {
         if position == unrecordedMarker { return didRecordMarker() }
-        guard waits[WaitID(position)] != nil || messageWaits.abandoned.contains(position),
-            let record = run.record(at: position), !record.isPending
+        guard let index = run.completingIndex(at: position),
+            waits.index(forKey: WaitID(position)) != nil || messageWaits.abandoned.contains(position)
         else { return }
-        if deliveries.insert(Delivery(index: record.index, position: position)) {
+        if deliveries.insert(Delivery(index: index, position: position)) {
             executor.scheduler.wake(executor)
         }
     }
@@ -314,7 +323,7 @@ final class RunExecution {
         guard isRunning, !waits.isEmpty, openBodyCount == 0, deliveries.isEmpty, retries.isEmpty else { return false }
         return executor.scheduler.isIdle(executor)
             && waits.keys.allSatisfy { wait in
-                UInt32(exactly: wait).map { run.record(at: $0)?.isPending == true } ?? true
+                wait.position.map { run.record(at: $0)?.isPending == true } ?? true
             }
     }
 
@@ -334,7 +343,7 @@ final class RunExecution {
             retries.isEmpty, executor.scheduler.isIdle(executor)
         else { return false }
         return waits.keys.allSatisfy { wait in
-            guard let position = UInt32(exactly: wait) else { return false }
+            guard let position = wait.position else { return false }
             return run.record(at: position)?.isPending == true
         }
     }

@@ -151,9 +151,9 @@ package final class EngineMachine: StateMachine {
     private func collect(_ more: [ExecutionEffect]) {
         guard !more.isEmpty else { return }
         effects.append(contentsOf: more)
-        let taken = engine.takeFunctionEffects()
-        if runtimeEffects.isEmpty { runtimeEffects = taken } else { runtimeEffects += taken }
-        newestEffectCount = taken.count
+        let count = runtimeEffects.count
+        engine.moveFunctionEffects(to: &runtimeEffects)
+        newestEffectCount = runtimeEffects.count - count
     }
 
     // MARK: - What entries need
@@ -166,7 +166,7 @@ package final class EngineMachine: StateMachine {
     }
 
     package func anticipate(_ proposal: AnyObject) {
-        guard anticipated.count < Self.fetchedCountMax,
+        guard !engine.cache.isComplete, anticipated.count < Self.fetchedCountMax,
             let content = unsafeDowncast(proposal, to: ProposedCommand.self).content
         else { return }
         switch content {

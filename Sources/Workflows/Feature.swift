@@ -36,6 +36,9 @@ extension Feature {
 extension ExecutionMachine {
     /// The state of a feature. A snapshot replaces it, so look it up for each use.
     package subscript<State: Feature>(_ type: State.Type) -> State? {
-        components.lazy.compactMap { $0 as? State }.first
+        for component in components where Swift.type(of: component) == type {
+            return unsafeDowncast(component, to: type)
+        }
+        return nil
     }
 }

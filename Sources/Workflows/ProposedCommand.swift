@@ -3,6 +3,7 @@ import RaftoralCluster
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// A command of this node on its way through the log, and then its result.
@@ -52,10 +53,14 @@ extension Group {
     ) {
         let namespace = namespace == defaultNamespace ? "" : namespace
         let proposal = ProposedCommand(.execution(command, offers: offers, namespace: namespace))
-        let payload = Command.execution(
-            .init(command: command.encoded(), offers: offers.map { $0.encoded() }, namespace: namespace)
-        )
-        .encoded()
+        // `Command.execution`, in one pass over the payloads.
+        let payload = FieldWriter.encode { writer in
+            writer.field(12) { input in
+                if !namespace.isEmpty { input.text(3, namespace) }
+                for offer in offers.reversed() { input.field(2) { offer.write(to: &$0) } }
+                input.field(1) { command.write(to: &$0) }
+            }
+        }
         let isLarge = payload.count > node.limits.node.commandByteCountMax && protocolLevel >= Version.rulesLevel
         let byteCountMax = isLarge ? node.limits.largeMessageByteCountMax : node.limits.node.commandByteCountMax
         propose(payload, proposal, byteCountMax: byteCountMax) { outcome in
@@ -69,7 +74,7 @@ extension Command {
     fileprivate var isFreeOfNUL: Bool {
         switch self {
         case .checkpoint: true
-        case .variablePut(let put): !put.key.utf8.contains(0) && !put.requestID.utf8.contains(0)
+        case .variablePut(let put): !put.key.hasNUL && !put.requestID.hasNUL
         default: false
         }
     }

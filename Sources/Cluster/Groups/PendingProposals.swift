@@ -74,6 +74,7 @@ struct PendingProposals {
     /// The next proposals to hand to Raft, up to about `byteCountMax` bytes of data.
     mutating func nextBatch(byteCountMax: UInt64, now: Nanoseconds) -> [(sequence: UInt64, data: [UInt8])] {
         var batch: [(sequence: UInt64, data: [UInt8])] = []
+        batch.reserveCapacity(min(toPropose.count, 1_024))
         var taken: UInt64 = 0
         while let sequence = toPropose.first {
             guard let index = index(of: sequence) else {
@@ -120,12 +121,12 @@ struct PendingProposals {
 
     mutating func complete(_ sequence: UInt64) -> Completion? {
         guard let index = index(of: sequence) else { return nil }
-        byteCount -= arrivals[index].data.count
+        let pending = arrivals[index]
+        byteCount -= pending.data.count
         count -= 1
-        arrivals[index].data = []
-        arrivals[index].proposal = nil
+        (pending.data, pending.proposal) = ([], nil)
         defer { dropFinished() }
-        return arrivals[index].completion.take()
+        return pending.completion.take()
     }
 
     /// Takes out what has expired. All proposals get the same time, so that the oldest expire first.

@@ -40,7 +40,7 @@ public final class Namespace {
 }
 
 /// The namespaces of a group.
-public struct Namespaces {
+public final class Namespaces {
     /// Namespaces of a cluster.
     static let countMax = 10_000
     /// The description, the address and the data of one namespace.
@@ -69,12 +69,12 @@ public struct Namespaces {
     /// In the order of their numbers.
     public var all: [Namespace] { byNumber.values.ordered { $0.number < $1.number } }
 
-    private mutating func insert(_ namespace: Namespace) {
+    private func insert(_ namespace: Namespace) {
         byName[UTF8Key(namespace.name)] = namespace
         byNumber[namespace.number] = namespace
     }
 
-    mutating func restore(_ records: [NamespaceRecord], highestNumber: Namespace.Number) {
+    func restore(_ records: [NamespaceRecord], highestNumber: Namespace.Number) {
         self.highestNumber = highestNumber
         for record in records { if record.number == 0 { standard.record = record } else { insert(Namespace(record)) } }
         for namespace in byNumber.values {
@@ -82,7 +82,7 @@ public struct Namespaces {
         }
     }
 
-    mutating func register(_ record: NamespaceRecord) throws(ExecutionRejection) {
+    func register(_ record: NamespaceRecord) throws(ExecutionRejection) {
         guard self[record.name] == nil else { throw .namespaceExists(record.name) }
         guard byNumber.count < Self.countMax, highestNumber < RunSection.highestNamespace else {
             throw .precondition(
@@ -95,7 +95,7 @@ public struct Namespaces {
         changed.insert(record.number)
     }
 
-    mutating func update(_ namespace: Namespace, _ update: ExecutionCommand.UpdateNamespace, at milliseconds: Int64)
+    func update(_ namespace: Namespace, _ update: ExecutionCommand.UpdateNamespace, at milliseconds: Int64)
         throws(ExecutionRejection)
     {
         var record = namespace.record
@@ -124,7 +124,7 @@ public struct Namespaces {
         return record
     }
 
-    mutating func remove(_ namespace: Namespace) {
+    func remove(_ namespace: Namespace) {
         namespace.isDeleted = true
         (byName[UTF8Key(namespace.name)], byNumber[namespace.number]) = (nil, nil)
         changed.insert(namespace.number)
@@ -133,7 +133,7 @@ public struct Namespaces {
 
     // MARK: - Retention
 
-    mutating func didEnd(in namespace: Namespace, at milliseconds: Int64) {
+    func didEnd(in namespace: Namespace, at milliseconds: Int64) {
         namespace.newestEndMilliseconds = max(namespace.newestEndMilliseconds, milliseconds)
         guard milliseconds < namespace.oldestEndMilliseconds ?? .max else { return }
         namespace.oldestEndMilliseconds = milliseconds
@@ -141,7 +141,7 @@ public struct Namespaces {
     }
 
     /// - Parameter oldestEnds: of the ended runs that the store had left at `milliseconds`; nil where it had none.
-    package mutating func didPurge(leaving oldestEnds: [Namespace.Number: Int64?], at milliseconds: Int64) {
+    package func didPurge(leaving oldestEnds: [Namespace.Number: Int64?], at milliseconds: Int64) {
         guard !oldestEnds.isEmpty else { return }
         for (number, oldest) in oldestEnds {
             guard let namespace = self[number: number] else { continue }
@@ -159,7 +159,7 @@ public struct Namespaces {
         }
     }
 
-    private mutating func schedulePurge() { purgeMilliseconds = byNumber.values.compactMap(\.purgeMilliseconds).min() }
+    private func schedulePurge() { purgeMilliseconds = byNumber.values.compactMap(\.purgeMilliseconds).min() }
 }
 
 extension ExecutionMachine {

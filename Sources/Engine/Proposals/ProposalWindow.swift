@@ -8,16 +8,17 @@ public struct AppliedProposals: Equatable {
 
     /// Nil: the proposal is new, and known from now on.
     mutating func admit(_ id: ProposalID, windowCountMax: Int) -> CommandResult? {
-        let known = windows[id.node]?.incarnation
-        if known.map({ $0 < id.incarnation }) ?? true {
-            windows[id.node] = ProposalWindow(incarnation: id.incarnation)
-        } else if known != id.incarnation {
-            // An earlier incarnation has no caller left that waits for the answer.
-            return .refused(.superseded)
+        let (place, wordCountMax) = (windows.index(forKey: id.node), max(1, windowCountMax / 64))
+        guard let place, windows.values[place].incarnation >= id.incarnation else {
+            var window = ProposalWindow(incarnation: id.incarnation)
+            defer { windows[id.node] = window }
+            return window.admit(id.sequence, wordCountMax: wordCountMax) == .tooOld ? .refused(.superseded) : nil
         }
-        switch windows[id.node]?.admit(id.sequence, wordCountMax: max(1, windowCountMax / 64)) {
-        case .new, nil: return nil
-        case .seen: return known == id.incarnation ? .duplicate : nil
+        // An earlier incarnation has no caller left that waits for the answer.
+        guard windows.values[place].incarnation == id.incarnation else { return .refused(.superseded) }
+        switch windows.values[place].admit(id.sequence, wordCountMax: wordCountMax) {
+        case .new: return nil
+        case .seen: return .duplicate
         case .tooOld: return .refused(.superseded)
         }
     }

@@ -104,7 +104,7 @@ extension ExecutionMachine {
             change.effects.append(.queueChanged(space.number, kind, slot.queue))
         }
         for slot in run.freedSlots { free(slot, .activity) }
-        run.freedSlots.removeAll()
+        run.freedSlots = []
         let slot = run.activeSlot
         guard slot != run.countedSlot else { return }
         if let slot { space.slotCounts.add(1, to: slot, isOfRuns: true) }

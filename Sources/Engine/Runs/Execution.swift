@@ -73,6 +73,7 @@ public final class Execution {
 
     /// As it is stored.
     public var wholeState: ExecutionState {
+        if activities.isEmpty, timers.isEmpty { return state }
         var whole = state
         if !activities.isEmpty { whole.activities = Array(activities) }
         if !timers.isEmpty { whole.timers = Array(timers) }

@@ -122,7 +122,10 @@ extension ExecutionMachine {
         _ asked: ExecutionCommand.Start, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         var start = asked
-        start.request.searchAttributes?.addTypes(scope.record.searchAttributes)
+        // A change copies the command and its request.
+        if start.request.searchAttributes != nil {
+            start.request.searchAttributes?.addTypes(scope.record.searchAttributes)
+        }
         var delay = start.request.workflowStartDelay.milliseconds
         if let schedule = CronSchedule(start.request.cronSchedule, zones: zones) {
             delay = (schedule.next(after: change.now) ?? change.now) - change.now

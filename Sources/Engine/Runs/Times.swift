@@ -64,6 +64,8 @@ extension Temporal.RetryPolicy {
 
 extension Temporal.StartWorkflowExecutionRequest {
     public mutating func shortenDurations() {
+        // The first change copies the request.
+        if workflowExecutionTimeout == nil, workflowRunTimeout == nil, retryPolicy == nil { return }
         workflowExecutionTimeout.shorten()
         workflowRunTimeout.shorten()
         retryPolicy?.shortenDurations()

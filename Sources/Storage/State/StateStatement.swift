@@ -31,10 +31,10 @@ package final class StateStatement {
         sqlite3_reset(statement)
         // SQLite makes a copy.
         let transient = unsafeBitCast(-1, to: sqlite3_destructor_type.self)
-        for (index, value) in values.enumerated() {
-            let index = Int32(index + 1)
+        for place in values.indices {
+            let index = Int32(place + 1)
             let result: Int32
-            switch value {
+            switch values[place] {
             case .integer(let number): result = sqlite3_bind_int64(statement, index, number)
             case .real(let number): result = sqlite3_bind_double(statement, index, number)
             case .text(var text):
@@ -56,7 +56,7 @@ package final class StateStatement {
                     }
             case .null: result = sqlite3_bind_null(statement, index)
             }
-            try database.check(result)
+            if result != SQLITE_OK { try database.check(result) }
         }
     }
 

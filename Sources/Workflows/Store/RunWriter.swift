@@ -64,11 +64,15 @@ package struct RunWriter {
         ]
         // SQLite rewrites the indexes of all columns that are set, also to the same value.
         switch old?.status {
-        case nil: try database.execute(Self.insertion, [index] + Self.lasting(state) + end + changing)
+        case nil:
+            var row = [index]
+            row.reserveCapacity(Self.columnCount)
+            for part in [Self.lasting(state), end, changing] { row += part }
+            try database.execute(Self.insertion, row)
         case state.status: try database.execute(Self.change, changing + [index])
         default: try database.execute(Self.ending, end + changing + [index])
         }
-        if let old, state.kind == .activity { try updateOptions(of: index, from: old, to: state) }
+        if state.kind == .activity, let old { try updateOptions(of: index, from: old, to: state) }
         if state.isDeleted, !isActive { return try delete(stored.index) }
         try write(stored.events, of: index)
         for other in indexes { try other.update(stored.index, from: old, to: state, in: database) }
@@ -79,7 +83,9 @@ package struct RunWriter {
         """
     private static let taskKey = "namespace, queue, kind, priority, fairness_key, due_ms, run, event"
     private static let taskDeletion = "DELETE FROM run_tasks WHERE (\(taskKey)) = (?, ?, ?, ?, ?, ?, ?, ?)"
-    private static let insertion = "INSERT INTO run_states VALUES (?\(String(repeating: ", ?", count: 24)))"
+    private static let columnCount = 25
+    private static let insertion =
+        "INSERT INTO run_states VALUES (?\(String(repeating: ", ?", count: columnCount - 1)))"
     private static let change = "UPDATE run_states SET \(changingColumns) WHERE run = ?"
     private static let ending =
         "UPDATE run_states SET status = ?, closed_ms = ?, closed_index = ?, \(changingColumns) WHERE run = ?"

@@ -16,7 +16,7 @@ struct RecentTasks {
 
     /// The poll for which a task was handed out; empty when it cannot be passed on.
     static func poll(of requestID: String) -> String {
-        requestID.lastIndex(of: "/").map { String(requestID[..<$0]) } ?? ""
+        requestID.utf8.lastIndex(of: UInt8(ascii: "/")).map { String(requestID[..<$0]) } ?? ""
     }
 
     mutating func add(_ token: TaskToken, of poll: PollCopy, now: Nanoseconds) {
@@ -31,7 +31,7 @@ struct RecentTasks {
 
     /// The task that the poll has not heard of.
     mutating func take(_ poll: PollCopy) -> TaskToken? {
-        isOutdated(poll) ? nil : tasks.removeValue(forKey: poll.id)?.token
+        poll.id.isEmpty || isOutdated(poll) ? nil : tasks.removeValue(forKey: poll.id)?.token
     }
 
     mutating func forget(now: Nanoseconds) {
@@ -55,7 +55,7 @@ struct PollCopy {
 
     /// Entries of 0.2.0 have only the id.
     init(_ text: String) {
-        let end = text.firstIndex(of: "/") ?? text.endIndex
+        let end = text.utf8.firstIndex(of: UInt8(ascii: "/")) ?? text.endIndex
         (id, copy) = (String(text[..<end]), UInt32(text[end...].dropFirst()) ?? 0)
     }
 

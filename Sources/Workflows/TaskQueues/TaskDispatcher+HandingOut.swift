@@ -124,7 +124,9 @@ extension TaskDispatcher {
                 start.request.taskQueue, .workflow, TaskPriority(start.request.priority))
             return .start(start)
         case .completeWorkflowTask(var completion):
-            guard let run = engine.run(completion.token.run) else { return command }
+            guard completion.request.commands.contains(where: \.asksForEagerActivity),
+                let run = engine.run(completion.token.run)
+            else { return command }
             for (place, asked) in completion.request.commands.enumerated() {
                 guard case .scheduleActivityTaskCommandAttributes(var activity) = asked.attributes,
                     activity.requestEagerExecution,
@@ -283,6 +285,11 @@ extension TaskDispatcher {
 }
 
 extension Temporal.Command {
+    fileprivate var asksForEagerActivity: Bool {
+        guard case .scheduleActivityTaskCommandAttributes(let activity) = attributes else { return false }
+        return activity.requestEagerExecution
+    }
+
     /// The queue of the activity that it schedules, unless the worker begins with it itself.
     fileprivate var neededQueue: String? {
         guard case .scheduleActivityTaskCommandAttributes(let activity) = attributes, !activity.requestEagerExecution

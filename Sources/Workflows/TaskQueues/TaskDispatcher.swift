@@ -24,7 +24,7 @@ final class TaskDispatcher {
     private var sweepAt: Nanoseconds = 0
     private var pollerCount = 0
     /// Every node knows those that have told it, and the leader all.
-    lazy var endedWorkers = EndedWorkers(limits: node.limits.node)
+    var endedWorkers: EndedWorkers
     /// The term in which this node leads and knows the open tasks; 0 when it does not lead.
     private var term: UInt64 = 0
     /// Workers that may get a task by a command under way, by the request ids of their polls.
@@ -33,12 +33,14 @@ final class TaskDispatcher {
     var recentTasks = RecentTasks()
     lazy var workers = WorkerList(limits: node.limits.node)
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
-    lazy var carriedQueries = CarriedQueries(limits: node.limits.node)
+    var carriedQueries: CarriedQueries
 
     init(_ group: any Group, _ machine: EngineMachine) {
         node = group.node
         self.machine = machine
         self.group = group
+        endedWorkers = EndedWorkers(limits: group.node.limits.node)
+        carriedQueries = CarriedQueries(limits: group.node.limits.node)
         isFirstLeader = node.incarnation <= 1 && machine.engine.runningCount == 0
         takeHandOuts()
     }

@@ -1,3 +1,5 @@
+import RaftoralBase
+import RaftoralEngine
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
@@ -58,13 +60,16 @@ extension TemporalService {
         }
     }
 
-    /// Each call gets a service for its namespace.
+    /// Each call gets a service for its namespace. That of the default one is made once.
     @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func serve<Request: MethodRequest>(
         _ handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, on router: Router
     ) -> Route<Request> {
-        router.serve { [workflows] call, request in
-            handler(Self(workflows: workflows, namespace: request.namespaceName))(call, request)
+        let standard = handler(Self(workflows: workflows))
+        return router.serve { [workflows] call, request in
+            let name = request.namespaceName
+            if name.isExactly(defaultNamespace) { return standard(call, request) }
+            handler(Self(workflows: workflows, namespace: name))(call, request)
         }
     }
 

@@ -123,7 +123,9 @@ struct TemporalService {
     func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
-        request.completionCallbacks = request.completionCallbacks.withLowerCaseHeaders
+        if !request.completionCallbacks.isEmpty {
+            request.completionCallbacks = request.completionCallbacks.withLowerCaseHeaders
+        }
         request.shortenDurations()
         return request
     }

@@ -43,7 +43,7 @@ public final class EventLoop: @unchecked Sendable {
     private var idleSince: Nanoseconds?
     /// When the current poll began, if it only looks for work.
     private var lookedAt: Nanoseconds?
-    /// The time of such polls that found nothing. libuv counts only sleep as idle.
+    /// The time of such polls after which the turn had nothing to do. libuv counts only sleep as idle.
     private(set) var awakeIdleTime: Nanoseconds = 0
 
     /// The thread that runs the loop at the moment; 0 for none.

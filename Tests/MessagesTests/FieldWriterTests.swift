@@ -7,6 +7,12 @@ import RaftoralTestMessages
 import XCTest
 
 final class FieldWriterTests: XCTestCase {
+    /// They leave out the empty history of a task without a token.
+    private static let withWorkflowTask: Set = [
+        "PollWorkflowTaskQueueResponse", "RespondWorkflowTaskCompletedResponse", "StartWorkflowExecutionResponse",
+        "ExecuteMultiOperationResponse",
+    ]
+
     /// Replicas of all releases must encode an event alike, and releases up to 0.2.0 pack with protobuf-c.
     func test_everyMessageHasTheBytesThatProtobufCPacks() throws {
         var comparedCount = 0
@@ -16,8 +22,13 @@ final class FieldWriterTests: XCTestCase {
             for seed in 0..<UInt64(30) {
                 var values = RandomValues(seed: seed, fill: .something)
                 // Drawn values do not fit all fields that have a type of their own.
-                guard let written = try? message.decode(message.draw(&values)).bytes else { continue }
+                let drawn = message.draw(&values)
+                guard let written = try? message.decode(drawn).bytes else { continue }
                 XCTAssertEqual(written, try repacked(written, descriptor), "\(message), seed \(seed)")
+                if Self.withWorkflowTask.contains(message.name) { continue }
+                // Only what is required or always sent may be added, and nothing is lost.
+                let packed = try repacked(drawn, descriptor)
+                XCTAssertTrue(written == packed || written.count > packed.count, "\(message), seed \(seed)")
                 comparedCount += 1
             }
         }

@@ -65,8 +65,10 @@ extension RandomValues {
     private mutating func repeated(_ field: ProtobufCFieldDescriptor) -> [UInt8] {
         guard isSet() else { return [] }
         // Entries of maps are sorted by their keys: one alone always is.
-        let name = String(cString: field.name)
-        let isMap = name.hasSuffix("_by_key") || ["memo", "search_attributes"].contains(name)
+        let element = field.descriptor?.assumingMemoryBound(to: ProtobufCMessageDescriptor.self)
+        let isMap =
+            field.kind == .message && element?.pointee.n_fields == 2
+            && element.map { String(cString: $0.pointee.fields[0].name) } == "key"
         let values = (0..<(isMap ? 1 : Int.random(in: 1...5, using: &random))).map { _ in value(field, isElement: true)
         }
         guard field.flags & UInt32(PROTOBUF_C_FIELD_FLAG_PACKED.rawValue) != 0 else {

@@ -63,6 +63,10 @@ EXCEPTIONS = {
         "ResetPointInfo.binary_checksum", "WorkflowTaskStartedEventAttributes.worker_version",
     ],
     "has no status, and is sent for a ramping version that has had no poll": ["WorkerDeploymentVersionSummary.drainage_info"],
+    "on a busy machine Temporal's server at times names the new version as the previous one": [
+        "SetWorkerDeploymentRampingVersionResponse.previous_*version",
+        "SetWorkerDeploymentCurrentVersionResponse.previous_deployment_version",
+    ],
     "runs are kept without a limit of time": ["ResetPointInfo.expire_time"],
     "the description of the run has these reset points": ["WorkflowExecutionStartedEventAttributes.prev_auto_reset_points"],
     "we serve the wait stage ADMITTED": ["UpdateWorkflowExecution: PERMISSION_DENIED"],

@@ -45,8 +45,9 @@ benchmarks() {
     make deps-bench && make bench-raft && make bench-wire && make bench-cluster && make bench-durability && make bench-workflows &&
         make bench-growth SCALE=0.01
 }
+soak() { make bench-soak; }
 
-all=(dist packages cluster versions examples simulate kills churn temporal ui address thread benchmarks)
+all=(dist packages cluster versions examples simulate kills churn temporal ui address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -32,7 +32,7 @@ LONGER = {
 ELSEWHERE = {
     "test", "quick", "check", "build", "fuzz", "test-raft-conformance", "cluster", "failover", "cluster-stop", "certs",
 }
-NO_PROGRAM = {"help", "deps", "format", "proto", "clean", "public-api", "reference"}
+NO_PROGRAM = {"help", "deps", "format", "proto", "clean", "public-api", "reference", "bench-chart"}
 
 
 @pytest.mark.parametrize("target", SMALLEST)

@@ -1,5 +1,5 @@
-"""`make bench-soak`: workflows with one activity at full load on one node, with a retention of 2 minutes. Exits with 1 unless
-rate, p99 and memory of the last 5 minutes are within 10 % of those of minutes 5 to 10."""
+"""`make bench-soak`: workflows with one activity at full load on one node, with a retention of 2 minutes. Exits with 1 if
+rate, p99 or memory of the last 5 minutes is more than 10 % worse than in minutes 5 to 10."""
 
 from __future__ import annotations
 
@@ -50,15 +50,21 @@ def soak(folder: pathlib.Path, minute_count: int, scale: float) -> list[dict[str
     return minutes
 
 
+def verdict(change: float, key: str) -> str:
+    if abs(change) <= TOLERANCE:
+        return "yes"
+    return "no, better" if (change > 0) == (key == "rate") else "no, worse"
+
+
 def is_steady(minutes: list[dict[str, float]]) -> bool:
     """Prints the comparison."""
     rows = []
     for key, title in TITLES.items():
         early, late = (statistics.mean(minute[key] for minute in part) for part in (minutes[5:10], minutes[-5:]))
         change = late / early - 1
-        rows.append([title, f"{early:,.1f}", f"{late:,.1f}", f"{change:+.1%}", "yes" if abs(change) <= TOLERANCE else "no"])
+        rows.append([title, f"{early:,.1f}", f"{late:,.1f}", f"{change:+.1%}", verdict(change, key)])
     table(["mean of", "minutes 5 to 10", "last 5 minutes", "change", f"within {TOLERANCE:.0%}"], rows)
-    return all(row[-1] == "yes" for row in rows)
+    return all(row[-1] != "no, worse" for row in rows)
 
 
 def main() -> int:

@@ -77,7 +77,11 @@ private func readMessages(_ bytes: UnsafeRawBufferPointer) {
 /// What is decoded and encoded again decodes to the same.
 private func check<Value: WireMessage>(_ type: Value.Type, _ bytes: UnsafeRawBufferPointer) {
     guard let value = try? Value(decoding: bytes) else { return }
-    precondition((try? Value(decoding: value.encoded())) == value, "\(type) changes when it is encoded again")
+    let again = try? Value(decoding: value.encoded())
+    // A message with a NaN equals nothing, not even a second decoding of the same bytes.
+    let hasNaN = (try? Value(decoding: bytes)) != value
+    let isSame = hasNaN ? again?.encoded() == value.encoded() : again == value
+    precondition(isSame, "\(type) changes when it is encoded again")
 }
 
 private func decodeMessages(_ bytes: UnsafeRawBufferPointer) {

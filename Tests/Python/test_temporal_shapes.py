@@ -101,7 +101,11 @@ def plays(program, tmp_path_factory):
 
 @pytest.mark.parametrize("scene", SCENES)
 def test_a_client_misses_nothing_that_temporal_sends(plays, scene):
-    theirs, ours = (future.result() for future in plays[scene])
+    ours = plays[scene][1].result()
+    # On a busy machine it at times never finishes the change of a deployment's routing.
+    if "does not answer as expected" in str(problem := plays[scene][0].exception()):
+        pytest.skip(f"Temporal's server has stalled: {str(problem)[:200]}")
+    theirs = plays[scene][0].result()
     found = [
         f"call {number}, {their.method}: {subject} {description}"
         for number, (their, our) in enumerate(zip(theirs, ours, strict=True))

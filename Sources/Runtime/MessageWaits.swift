@@ -12,7 +12,7 @@ struct MessageWaits {
     private var unclaimed: [HistoryEvent] = []
 
     /// Where the cluster may have put a message that no task has received.
-    var unreadPositions: [UInt32] { (open.map(\.position) + abandoned + unclaimed.map(\.position)).ordered() }
+    var unreadPositions: [UInt32] { (open.map(\.position) + Array(abandoned) + unclaimed.map(\.position)).ordered() }
 
     /// Returns the positions whose messages are to be delivered again. Taken at once, two waits that race could both get one.
     mutating func begin(_ kind: HistoryEventKind, _ name: String, at position: UInt32) -> [UInt32] {

@@ -47,7 +47,7 @@ struct Invocation {
         self.depth = depth
     }
 
-    var arguments: [String] { Array(given[..<depth]) + added + given[depth...] }
+    var arguments: [String] { Array(given[..<depth]) + added + Array(given[depth...]) }
 
     var logFormat: LogFormat {
         let isJSON = arguments.contains("--log-format=json") || arguments.contains(["--log-format", "json"])

@@ -1,13 +1,16 @@
 public enum Version {
-    public static let text = "0.3.0-dev"
+    public static let text = "0.4.0-dev"
 
     /// Rises by one with each kind of command, message or record that older programs cannot read. What came with a level
     /// is used only once every member of the cluster has announced that level.
-    public static let protocolLevel: UInt32 = 7
+    public static let protocolLevel: UInt32 = 8
 
     /// The lowest level at which a cluster executes workflows. Below it, a member still runs release 0.1.0.
     public static let engineLevel: UInt32 = 6
 
     /// From here on the engine knows the level of its group, and decides by it: `Rules` lists the differences.
     public static let rulesLevel: UInt32 = 7
+
+    /// The first level after release 0.3.0. It corrects results of that release.
+    public static let correctionsLevel: UInt32 = 8
 }

@@ -10,6 +10,8 @@ public struct Rules: Equatable, Sendable {
     public init(level: UInt32) { self.level = level }
 
     private var isLevel7: Bool { level >= Version.rulesLevel }
+    /// Only the files of this folder use it.
+    var isLevel8: Bool { level >= Version.correctionsLevel }
 
     // MARK: - Level 7: progress
 

@@ -166,7 +166,7 @@ void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[13] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[14] =
 {
   {
     "eager_workflow_start",
@@ -265,6 +265,18 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "poller_autoscaling",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, poller_autoscaling),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "standalone_nexus_operation",
     11,
     PROTOBUF_C_LABEL_NONE,
@@ -328,24 +340,25 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
 static const unsigned temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name[] = {
   2,   /* field[2] = async_update */
   0,   /* field[0] = eager_workflow_start */
+  8,   /* field[8] = poller_autoscaling */
   4,   /* field[4] = reported_problems_search_attribute */
   6,   /* field[6] = standalone_activities */
-  11,   /* field[11] = standalone_activity_batch_operations */
-  12,   /* field[12] = standalone_activity_operator_commands */
-  10,   /* field[10] = standalone_activity_start_delay */
-  8,   /* field[8] = standalone_nexus_operation */
+  12,   /* field[12] = standalone_activity_batch_operations */
+  13,   /* field[13] = standalone_activity_operator_commands */
+  11,   /* field[11] = standalone_activity_start_delay */
+  9,   /* field[9] = standalone_nexus_operation */
   1,   /* field[1] = sync_update */
   3,   /* field[3] = worker_heartbeats */
   7,   /* field[7] = worker_poll_complete_on_shutdown */
   5,   /* field[5] = workflow_pause */
-  9,   /* field[9] = workflow_update_callbacks */
+  10,   /* field[10] = workflow_update_callbacks */
 };
 static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__capabilities__number_ranges[3 + 1] =
 {
   { 1, 0 },
-  { 11, 8 },
-  { 15, 10 },
-  { 0, 13 }
+  { 11, 9 },
+  { 15, 11 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor =
 {
@@ -355,7 +368,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__c
   "Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities),
-  13,
+  14,
   temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors,
   temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name,
   3,  temporal__api__namespace__v1__namespace_info__capabilities__number_ranges,

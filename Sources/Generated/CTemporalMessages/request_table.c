@@ -618,7 +618,7 @@ static const raftoral_field_rule common_Callback_fields[101] = {
 static const raftoral_message_type common_Callback = {"temporal.api.common.v1.Callback", common_Callback_fields, 101};
 
 static const raftoral_field_rule common_Callback_Nexus_fields[3] = {
-    [1] = {.name = "url", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [1] = {.name = "url", .form = RAFTORAL_FORM_TEXT, .limit = 4096},
     [2] = {.name = "header", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &common_Callback_Nexus_HeaderEntry, .is_repeated = true},
 };
 static const raftoral_message_type common_Callback_Nexus = {"temporal.api.common.v1.Callback.Nexus", common_Callback_Nexus_fields, 3};
@@ -988,7 +988,7 @@ static const raftoral_field_rule namespace_NamespaceFilter_fields[2] = {
 static const raftoral_message_type namespace_NamespaceFilter = {"temporal.api.namespace.v1.NamespaceFilter", namespace_NamespaceFilter_fields, 2};
 
 static const raftoral_field_rule namespace_UpdateNamespaceInfo_fields[5] = {
-    [1] = {.name = "description", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [1] = {.name = "description", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
     [2] = {.name = "owner_email", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [3] = {.name = "data", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_UpdateNamespaceInfo_DataEntry, .is_repeated = true},
     [4] = {.name = "state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
@@ -997,7 +997,7 @@ static const raftoral_message_type namespace_UpdateNamespaceInfo = {"temporal.ap
 
 static const raftoral_field_rule namespace_UpdateNamespaceInfo_DataEntry_fields[3] = {
     [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type namespace_UpdateNamespaceInfo_DataEntry = {"temporal.api.namespace.v1.UpdateNamespaceInfo.DataEntry", namespace_UpdateNamespaceInfo_DataEntry_fields, 3};
 
@@ -1020,7 +1020,7 @@ static const raftoral_field_rule nexus_EndpointTarget_fields[3] = {
 static const raftoral_message_type nexus_EndpointTarget = {"temporal.api.nexus.v1.EndpointTarget", nexus_EndpointTarget_fields, 3};
 
 static const raftoral_field_rule nexus_EndpointTarget_External_fields[2] = {
-    [1] = {.name = "url", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [1] = {.name = "url", .form = RAFTORAL_FORM_TEXT, .limit = 4096},
 };
 static const raftoral_message_type nexus_EndpointTarget_External = {"temporal.api.nexus.v1.EndpointTarget.External", nexus_EndpointTarget_External_fields, 2};
 
@@ -2037,7 +2037,7 @@ static const raftoral_field_rule workflowservice_PollActivityTaskQueueRequest_fi
     [2] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
     [3] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [4] = {.name = "task_queue_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueueMetadata},
-    [5] = {.name = "worker_version_capabilities", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkerVersionCapabilities},
+    [5] = {.name = "worker_version_capabilities", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_WorkerVersionCapabilities},
     [6] = {.name = "deployment_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentOptions},
     [8] = {.name = "worker_instance_key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [9] = {.name = "worker_control_task_queue", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2059,7 +2059,7 @@ static const raftoral_field_rule workflowservice_PollNexusTaskQueueRequest_field
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [2] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [3] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
-    [4] = {.name = "worker_version_capabilities", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkerVersionCapabilities},
+    [4] = {.name = "worker_version_capabilities", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_WorkerVersionCapabilities},
     [6] = {.name = "deployment_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentOptions},
     [7] = {.name = "worker_heartbeat", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &worker_WorkerHeartbeat, .is_repeated = true},
     [8] = {.name = "worker_instance_key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2081,7 +2081,7 @@ static const raftoral_field_rule workflowservice_PollWorkflowTaskQueueRequest_fi
     [2] = {.name = "task_queue", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &taskqueue_TaskQueue},
     [3] = {.name = "identity", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [4] = {.name = "binary_checksum", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [5] = {.name = "worker_version_capabilities", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_WorkerVersionCapabilities},
+    [5] = {.name = "worker_version_capabilities", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_WorkerVersionCapabilities},
     [6] = {.name = "deployment_options", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &deployment_WorkerDeploymentOptions},
     [8] = {.name = "worker_instance_key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [9] = {.name = "worker_control_task_queue", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
@@ -2135,7 +2135,7 @@ static const raftoral_message_type workflowservice_RecordWorkerHeartbeatRequest 
 
 static const raftoral_field_rule workflowservice_RegisterNamespaceRequest_fields[14] = {
     [1] = {.name = "namespace", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [2] = {.name = "description", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "description", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
     [3] = {.name = "owner_email", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [4] = {.name = "workflow_execution_retention_period", .form = RAFTORAL_FORM_LONG_DURATION, .limit = UINT32_MAX},
     [5] = {.name = "clusters", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &replication_ClusterReplicationConfig, .is_repeated = true},
@@ -2152,7 +2152,7 @@ static const raftoral_message_type workflowservice_RegisterNamespaceRequest = {"
 
 static const raftoral_field_rule workflowservice_RegisterNamespaceRequest_DataEntry_fields[3] = {
     [1] = {.name = "key", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
-    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
+    [2] = {.name = "value", .form = RAFTORAL_FORM_TEXT, .limit = UINT32_MAX},
 };
 static const raftoral_message_type workflowservice_RegisterNamespaceRequest_DataEntry = {"temporal.api.workflowservice.v1.RegisterNamespaceRequest.DataEntry", workflowservice_RegisterNamespaceRequest_DataEntry_fields, 3};
 

@@ -187,6 +187,51 @@ void   temporal__api__taskqueue__v1__poller_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   temporal__api__taskqueue__v1__poller_scaling_decision__init
+                     (Temporal__Api__Taskqueue__V1__PollerScalingDecision         *message)
+{
+  static const Temporal__Api__Taskqueue__V1__PollerScalingDecision init_value = TEMPORAL__API__TASKQUEUE__V1__POLLER_SCALING_DECISION__INIT;
+  *message = init_value;
+}
+size_t temporal__api__taskqueue__v1__poller_scaling_decision__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision *message)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t temporal__api__taskqueue__v1__poller_scaling_decision__pack
+                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t temporal__api__taskqueue__v1__poller_scaling_decision__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Temporal__Api__Taskqueue__V1__PollerScalingDecision *
+       temporal__api__taskqueue__v1__poller_scaling_decision__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Temporal__Api__Taskqueue__V1__PollerScalingDecision *)
+     protobuf_c_message_unpack (&temporal__api__taskqueue__v1__poller_scaling_decision__descriptor,
+                                allocator, len, data);
+}
+void   temporal__api__taskqueue__v1__poller_scaling_decision__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   temporal__api__taskqueue__v1__task_queue_stats__init
                      (Temporal__Api__Taskqueue__V1__TaskQueueStats         *message)
 {
@@ -982,7 +1027,7 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__sticky_execution_
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__sticky_execution_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__poller_info__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__poller_info__field_descriptors[5] =
 {
   {
     "last_access_time",
@@ -1021,6 +1066,18 @@ static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__poller_info_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "worker_version_capabilities",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__PollerInfo, worker_version_capabilities),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "deployment_options",
     5,
     PROTOBUF_C_LABEL_NONE,
@@ -1034,16 +1091,16 @@ static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__poller_info_
   },
 };
 static const unsigned temporal__api__taskqueue__v1__poller_info__field_indices_by_name[] = {
-  3,   /* field[3] = deployment_options */
+  4,   /* field[4] = deployment_options */
   1,   /* field[1] = identity */
   0,   /* field[0] = last_access_time */
   2,   /* field[2] = rate_per_second */
+  3,   /* field[3] = worker_version_capabilities */
 };
-static const ProtobufCIntRange temporal__api__taskqueue__v1__poller_info__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__taskqueue__v1__poller_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 5, 3 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__poller_info__descriptor =
 {
@@ -1053,11 +1110,49 @@ const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__poller_info__desc
   "Temporal__Api__Taskqueue__V1__PollerInfo",
   "temporal.api.taskqueue.v1",
   sizeof(Temporal__Api__Taskqueue__V1__PollerInfo),
-  4,
+  5,
   temporal__api__taskqueue__v1__poller_info__field_descriptors,
   temporal__api__taskqueue__v1__poller_info__field_indices_by_name,
-  2,  temporal__api__taskqueue__v1__poller_info__number_ranges,
+  1,  temporal__api__taskqueue__v1__poller_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__taskqueue__v1__poller_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__poller_scaling_decision__field_descriptors[1] =
+{
+  {
+    "poll_request_delta_suggestion",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Taskqueue__V1__PollerScalingDecision, poll_request_delta_suggestion),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned temporal__api__taskqueue__v1__poller_scaling_decision__field_indices_by_name[] = {
+  0,   /* field[0] = poll_request_delta_suggestion */
+};
+static const ProtobufCIntRange temporal__api__taskqueue__v1__poller_scaling_decision__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__poller_scaling_decision__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "temporal.api.taskqueue.v1.PollerScalingDecision",
+  "PollerScalingDecision",
+  "Temporal__Api__Taskqueue__V1__PollerScalingDecision",
+  "temporal.api.taskqueue.v1",
+  sizeof(Temporal__Api__Taskqueue__V1__PollerScalingDecision),
+  1,
+  temporal__api__taskqueue__v1__poller_scaling_decision__field_descriptors,
+  temporal__api__taskqueue__v1__poller_scaling_decision__field_indices_by_name,
+  1,  temporal__api__taskqueue__v1__poller_scaling_decision__number_ranges,
+  (ProtobufCMessageInit) temporal__api__taskqueue__v1__poller_scaling_decision__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor temporal__api__taskqueue__v1__task_queue_stats__field_descriptors[4] =

@@ -8527,7 +8527,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workfl
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_workflow_task_queue_response__queries_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_response__field_descriptors[15] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_response__field_descriptors[16] =
 {
   {
     "task_token",
@@ -8709,6 +8709,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_w
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "poller_scaling_decision",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse, poller_scaling_decision),
+    &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_workflow_task_queue_response__field_indices_by_name[] = {
   5,   /* field[5] = attempt */
@@ -8716,6 +8728,7 @@ static const unsigned temporal__api__workflowservice__v1__poll_workflow_task_que
   7,   /* field[7] = history */
   14,   /* field[14] = messages */
   8,   /* field[8] = next_page_token */
+  15,   /* field[15] = poller_scaling_decision */
   3,   /* field[3] = previous_started_event_id */
   13,   /* field[13] = queries */
   9,   /* field[9] = query */
@@ -8730,7 +8743,7 @@ static const unsigned temporal__api__workflowservice__v1__poll_workflow_task_que
 static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_workflow_task_queue_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 15 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor =
 {
@@ -8740,7 +8753,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workfl
   "Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse),
-  15,
+  16,
   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__field_descriptors,
   temporal__api__workflowservice__v1__poll_workflow_task_queue_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__poll_workflow_task_queue_response__number_ranges,
@@ -9373,7 +9386,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_activity_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors[20] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors[21] =
 {
   {
     "task_token",
@@ -9580,6 +9593,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_a
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "poller_scaling_decision",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse, poller_scaling_decision),
+    &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     19,
     PROTOBUF_C_LABEL_NONE,
@@ -9618,7 +9643,7 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_a
 };
 static const unsigned temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_indices_by_name[] = {
   5,   /* field[5] = activity_id */
-  18,   /* field[18] = activity_run_id */
+  19,   /* field[19] = activity_run_id */
   4,   /* field[4] = activity_type */
   12,   /* field[12] = attempt */
   10,   /* field[10] = current_attempt_scheduled_time */
@@ -9626,8 +9651,9 @@ static const unsigned temporal__api__workflowservice__v1__poll_activity_task_que
   8,   /* field[8] = heartbeat_details */
   15,   /* field[15] = heartbeat_timeout */
   7,   /* field[7] = input */
-  17,   /* field[17] = priority */
-  19,   /* field[19] = propagated_nexus_serialization_context */
+  17,   /* field[17] = poller_scaling_decision */
+  18,   /* field[18] = priority */
+  20,   /* field[20] = propagated_nexus_serialization_context */
   16,   /* field[16] = retry_policy */
   13,   /* field[13] = schedule_to_close_timeout */
   9,   /* field[9] = scheduled_time */
@@ -9638,12 +9664,11 @@ static const unsigned temporal__api__workflowservice__v1__poll_activity_task_que
   1,   /* field[1] = workflow_namespace */
   2,   /* field[2] = workflow_type */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges[3 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 19, 17 },
-  { 23, 19 },
-  { 0, 20 }
+  { 23, 20 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor =
 {
@@ -9653,10 +9678,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_activi
   "Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse),
-  20,
+  21,
   temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_descriptors,
   temporal__api__workflowservice__v1__poll_activity_task_queue_response__field_indices_by_name,
-  3,  temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges,
+  2,  temporal__api__workflowservice__v1__poll_activity_task_queue_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_activity_task_queue_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12913,7 +12938,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workf
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__query_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_workflow_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_workflow_response__field_descriptors[3] =
 {
   {
     "query_result",
@@ -12939,15 +12964,28 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__query_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "link",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__QueryWorkflowResponse, link),
+    &temporal__api__common__v1__link__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__query_workflow_response__field_indices_by_name[] = {
+  2,   /* field[2] = link */
   1,   /* field[1] = query_rejected */
   0,   /* field[0] = query_result */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__query_workflow_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workflow_response__descriptor =
 {
@@ -12957,7 +12995,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__query_workf
   "Temporal__Api__Workflowservice__V1__QueryWorkflowResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__QueryWorkflowResponse),
-  2,
+  3,
   temporal__api__workflowservice__v1__query_workflow_response__field_descriptors,
   temporal__api__workflowservice__v1__query_workflow_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__query_workflow_response__number_ranges,
@@ -13261,7 +13299,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_nexus_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_descriptors[3] =
 {
   {
     "task_token",
@@ -13287,15 +13325,28 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_n
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "poller_scaling_decision",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse, poller_scaling_decision),
+    &temporal__api__taskqueue__v1__poller_scaling_decision__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_indices_by_name[] = {
+  2,   /* field[2] = poller_scaling_decision */
   1,   /* field[1] = request */
   0,   /* field[0] = task_token */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_nexus_task_queue_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor =
 {
@@ -13305,7 +13356,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_nexus_
   "Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse),
-  2,
+  3,
   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_descriptors,
   temporal__api__workflowservice__v1__poll_nexus_task_queue_response__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__poll_nexus_task_queue_response__number_ranges,

@@ -43,6 +43,7 @@ package enum AllTemporalMessages {
         Temporal.TaskQueueMetadata.self,
         Temporal.StickyExecutionAttributes.self,
         Temporal.PollerInfo.self,
+        Temporal.PollerScalingDecision.self,
         Temporal.TaskQueueStats.self,
         Temporal.TaskQueueVersionSelection.self,
         Temporal.TaskQueueVersionInfo.self,

@@ -81,13 +81,14 @@ extension Temporal.NamespaceInfo {
         public var workflowPause: Bool
         public var standaloneActivities: Bool
         public var workerPollCompleteOnShutdown: Bool
+        public var pollerAutoscaling: Bool
         public var standaloneNexusOperation: Bool
         public var workflowUpdateCallbacks: Bool
         public var standaloneActivityStartDelay: Bool
         public var standaloneActivityBatchOperations: Bool
         public var standaloneActivityOperatorCommands: Bool
 
-        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, standaloneActivities: Bool = false, workerPollCompleteOnShutdown: Bool = false, standaloneNexusOperation: Bool = false, workflowUpdateCallbacks: Bool = false, standaloneActivityStartDelay: Bool = false, standaloneActivityBatchOperations: Bool = false, standaloneActivityOperatorCommands: Bool = false) {
+        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, standaloneActivities: Bool = false, workerPollCompleteOnShutdown: Bool = false, pollerAutoscaling: Bool = false, standaloneNexusOperation: Bool = false, workflowUpdateCallbacks: Bool = false, standaloneActivityStartDelay: Bool = false, standaloneActivityBatchOperations: Bool = false, standaloneActivityOperatorCommands: Bool = false) {
             self.eagerWorkflowStart = eagerWorkflowStart
             self.syncUpdate = syncUpdate
             self.asyncUpdate = asyncUpdate
@@ -96,6 +97,7 @@ extension Temporal.NamespaceInfo {
             self.workflowPause = workflowPause
             self.standaloneActivities = standaloneActivities
             self.workerPollCompleteOnShutdown = workerPollCompleteOnShutdown
+            self.pollerAutoscaling = pollerAutoscaling
             self.standaloneNexusOperation = standaloneNexusOperation
             self.workflowUpdateCallbacks = workflowUpdateCallbacks
             self.standaloneActivityStartDelay = standaloneActivityStartDelay
@@ -119,6 +121,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             workflowPause: raw.pointee.workflow_pause != 0,
             standaloneActivities: raw.pointee.standalone_activities != 0,
             workerPollCompleteOnShutdown: raw.pointee.worker_poll_complete_on_shutdown != 0,
+            pollerAutoscaling: raw.pointee.poller_autoscaling != 0,
             standaloneNexusOperation: raw.pointee.standalone_nexus_operation != 0,
             workflowUpdateCallbacks: raw.pointee.workflow_update_callbacks != 0,
             standaloneActivityStartDelay: raw.pointee.standalone_activity_start_delay != 0,
@@ -132,6 +135,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         if self.standaloneActivityStartDelay { writer.varint(15, self.standaloneActivityStartDelay ? 1 : 0) }
         if self.workflowUpdateCallbacks { writer.varint(12, self.workflowUpdateCallbacks ? 1 : 0) }
         if self.standaloneNexusOperation { writer.varint(11, self.standaloneNexusOperation ? 1 : 0) }
+        if self.pollerAutoscaling { writer.varint(9, self.pollerAutoscaling ? 1 : 0) }
         if self.workerPollCompleteOnShutdown { writer.varint(8, self.workerPollCompleteOnShutdown ? 1 : 0) }
         if self.standaloneActivities { writer.varint(7, self.standaloneActivities ? 1 : 0) }
         if self.workflowPause { writer.varint(6, self.workflowPause ? 1 : 0) }

@@ -122,12 +122,14 @@ extension Temporal {
         public var lastAccessTime: Temporal.Timestamp?
         public var identity: String
         public var ratePerSecond: Double
+        public var workerVersionCapabilities: [UInt8]
         public var deploymentOptions: Temporal.WorkerDeploymentOptions?
 
-        public init(lastAccessTime: Temporal.Timestamp? = nil, identity: String = "", ratePerSecond: Double = 0, deploymentOptions: Temporal.WorkerDeploymentOptions? = nil) {
+        public init(lastAccessTime: Temporal.Timestamp? = nil, identity: String = "", ratePerSecond: Double = 0, workerVersionCapabilities: [UInt8] = [], deploymentOptions: Temporal.WorkerDeploymentOptions? = nil) {
             self.lastAccessTime = lastAccessTime
             self.identity = identity
             self.ratePerSecond = ratePerSecond
+            self.workerVersionCapabilities = workerVersionCapabilities
             self.deploymentOptions = deploymentOptions
         }
     }
@@ -151,14 +153,49 @@ extension Temporal.PollerInfo: ProtobufMessage {
             lastAccessTime: try FieldReader.message(raw.pointee.last_access_time),
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.taskqueue.v1.PollerInfo.identity"),
             ratePerSecond: raw.pointee.rate_per_second,
+            workerVersionCapabilities: FieldReader.bytes(raw.pointee.worker_version_capabilities),
             deploymentOptions: try FieldReader.message(raw.pointee.deployment_options))
     }
 
     public func write(to writer: inout FieldWriter) {
         if let value = self.deploymentOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.workerVersionCapabilities.isEmpty { writer.bytes(4, self.workerVersionCapabilities) }
         if self.ratePerSecond != 0 { writer.fixed64(3, self.ratePerSecond.bitPattern) }
         if !self.identity.isEmpty { writer.text(2, self.identity) }
         if let value = self.lastAccessTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+extension Temporal {
+    public struct PollerScalingDecision: ComparedByEncoding {
+        public var pollRequestDeltaSuggestion: Int32
+
+        public init(pollRequestDeltaSuggestion: Int32 = 0) {
+            self.pollRequestDeltaSuggestion = pollRequestDeltaSuggestion
+        }
+    }
+}
+
+extension Temporal.PollerScalingDecision: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Taskqueue__V1__PollerScalingDecision
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__taskqueue__v1__poller_scaling_decision__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.taskqueue.v1.PollerScalingDecision" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__taskqueue__v1__poller_scaling_decision__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            pollRequestDeltaSuggestion: raw.pointee.poll_request_delta_suggestion)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.pollRequestDeltaSuggestion != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.pollRequestDeltaSuggestion)) }
     }
 }
 

@@ -1475,7 +1475,8 @@ extension Temporal {
             @usableFromInline var startedTime: Temporal.Timestamp?
             @usableFromInline var queries: [String: [UInt8]]
             @usableFromInline var messages: [Temporal.Message]
-            init(taskToken: [UInt8], workflowExecution: Temporal.WorkflowExecution?, workflowType: Temporal.WorkflowType?, previousStartedEventID: Int64, startedEventID: Int64, attempt: Int32, backlogCountHint: Int64, history: [UInt8], nextPageToken: [UInt8], query: [UInt8], workflowExecutionTaskQueue: Temporal.TaskQueue?, scheduledTime: Temporal.Timestamp?, startedTime: Temporal.Timestamp?, queries: [String: [UInt8]], messages: [Temporal.Message]) {
+            @usableFromInline var pollerScalingDecision: Temporal.PollerScalingDecision?
+            init(taskToken: [UInt8], workflowExecution: Temporal.WorkflowExecution?, workflowType: Temporal.WorkflowType?, previousStartedEventID: Int64, startedEventID: Int64, attempt: Int32, backlogCountHint: Int64, history: [UInt8], nextPageToken: [UInt8], query: [UInt8], workflowExecutionTaskQueue: Temporal.TaskQueue?, scheduledTime: Temporal.Timestamp?, startedTime: Temporal.Timestamp?, queries: [String: [UInt8]], messages: [Temporal.Message], pollerScalingDecision: Temporal.PollerScalingDecision?) {
                 self.taskToken = taskToken
                 self.workflowExecution = workflowExecution
                 self.workflowType = workflowType
@@ -1491,6 +1492,7 @@ extension Temporal {
                 self.startedTime = startedTime
                 self.queries = queries
                 self.messages = messages
+                self.pollerScalingDecision = pollerScalingDecision
             }
         }
 
@@ -1555,13 +1557,17 @@ extension Temporal {
             _read { yield _fields.messages }
             _modify { _own(); yield &_fields.messages }
         }
+        @inlinable public var pollerScalingDecision: Temporal.PollerScalingDecision? {
+            _read { yield _fields.pollerScalingDecision }
+            _modify { _own(); yield &_fields.pollerScalingDecision }
+        }
 
-        public init(taskToken: [UInt8] = [], workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, previousStartedEventID: Int64 = 0, startedEventID: Int64 = 0, attempt: Int32 = 0, backlogCountHint: Int64 = 0, history: [UInt8] = [], nextPageToken: [UInt8] = [], query: [UInt8] = [], workflowExecutionTaskQueue: Temporal.TaskQueue? = nil, scheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, queries: [String: [UInt8]] = [:], messages: [Temporal.Message] = []) {
-            _fields = Fields(taskToken: taskToken, workflowExecution: workflowExecution, workflowType: workflowType, previousStartedEventID: previousStartedEventID, startedEventID: startedEventID, attempt: attempt, backlogCountHint: backlogCountHint, history: history, nextPageToken: nextPageToken, query: query, workflowExecutionTaskQueue: workflowExecutionTaskQueue, scheduledTime: scheduledTime, startedTime: startedTime, queries: queries, messages: messages)
+        public init(taskToken: [UInt8] = [], workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, previousStartedEventID: Int64 = 0, startedEventID: Int64 = 0, attempt: Int32 = 0, backlogCountHint: Int64 = 0, history: [UInt8] = [], nextPageToken: [UInt8] = [], query: [UInt8] = [], workflowExecutionTaskQueue: Temporal.TaskQueue? = nil, scheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, queries: [String: [UInt8]] = [:], messages: [Temporal.Message] = [], pollerScalingDecision: Temporal.PollerScalingDecision? = nil) {
+            _fields = Fields(taskToken: taskToken, workflowExecution: workflowExecution, workflowType: workflowType, previousStartedEventID: previousStartedEventID, startedEventID: startedEventID, attempt: attempt, backlogCountHint: backlogCountHint, history: history, nextPageToken: nextPageToken, query: query, workflowExecutionTaskQueue: workflowExecutionTaskQueue, scheduledTime: scheduledTime, startedTime: startedTime, queries: queries, messages: messages, pollerScalingDecision: pollerScalingDecision)
         }
 
         @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(taskToken: _fields.taskToken, workflowExecution: _fields.workflowExecution, workflowType: _fields.workflowType, previousStartedEventID: _fields.previousStartedEventID, startedEventID: _fields.startedEventID, attempt: _fields.attempt, backlogCountHint: _fields.backlogCountHint, history: _fields.history, nextPageToken: _fields.nextPageToken, query: _fields.query, workflowExecutionTaskQueue: _fields.workflowExecutionTaskQueue, scheduledTime: _fields.scheduledTime, startedTime: _fields.startedTime, queries: _fields.queries, messages: _fields.messages) }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(taskToken: _fields.taskToken, workflowExecution: _fields.workflowExecution, workflowType: _fields.workflowType, previousStartedEventID: _fields.previousStartedEventID, startedEventID: _fields.startedEventID, attempt: _fields.attempt, backlogCountHint: _fields.backlogCountHint, history: _fields.history, nextPageToken: _fields.nextPageToken, query: _fields.query, workflowExecutionTaskQueue: _fields.workflowExecutionTaskQueue, scheduledTime: _fields.scheduledTime, startedTime: _fields.startedTime, queries: _fields.queries, messages: _fields.messages, pollerScalingDecision: _fields.pollerScalingDecision) }
     }
 }
 
@@ -1594,10 +1600,12 @@ extension Temporal.PollWorkflowTaskQueueResponse: ProtobufMessage {
             scheduledTime: try FieldReader.message(raw.pointee.scheduled_time),
             startedTime: try FieldReader.message(raw.pointee.started_time),
             queries: try FieldReader.map(raw.pointee.n_queries, raw.pointee.queries) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueResponse.queries"), FieldReader.bytes(entry.pointee.value)) },
-            messages: try FieldReader.list(raw.pointee.n_messages, raw.pointee.messages) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueResponse.messages") })
+            messages: try FieldReader.list(raw.pointee.n_messages, raw.pointee.messages) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueResponse.messages") },
+            pollerScalingDecision: try FieldReader.message(raw.pointee.poller_scaling_decision))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.pollerScalingDecision { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
         for element in self.messages.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(15, since: mark) } }
         if !self.queries.isEmpty { for (key, element) in FieldWriter.descending(self.queries) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(14, since: entry) } }
         if let value = self.startedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
@@ -2042,8 +2050,9 @@ extension Temporal {
         public var priority: [UInt8]
         public var activityRunID: String
         public var propagatedNexusSerializationContext: [UInt8]
+        public var pollerScalingDecision: Temporal.PollerScalingDecision?
 
-        public init(taskToken: [UInt8] = [], workflowNamespace: String = "", workflowType: Temporal.WorkflowType? = nil, workflowExecution: Temporal.WorkflowExecution? = nil, activityType: Temporal.ActivityType? = nil, activityID: String = "", header: [UInt8] = [], input: [UInt8] = [], heartbeatDetails: [UInt8] = [], scheduledTime: Temporal.Timestamp? = nil, currentAttemptScheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, scheduleToCloseTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8] = [], activityRunID: String = "", propagatedNexusSerializationContext: [UInt8] = []) {
+        public init(taskToken: [UInt8] = [], workflowNamespace: String = "", workflowType: Temporal.WorkflowType? = nil, workflowExecution: Temporal.WorkflowExecution? = nil, activityType: Temporal.ActivityType? = nil, activityID: String = "", header: [UInt8] = [], input: [UInt8] = [], heartbeatDetails: [UInt8] = [], scheduledTime: Temporal.Timestamp? = nil, currentAttemptScheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, scheduleToCloseTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8] = [], activityRunID: String = "", propagatedNexusSerializationContext: [UInt8] = [], pollerScalingDecision: Temporal.PollerScalingDecision? = nil) {
             self.taskToken = taskToken
             self.workflowNamespace = workflowNamespace
             self.workflowType = workflowType
@@ -2064,6 +2073,7 @@ extension Temporal {
             self.priority = priority
             self.activityRunID = activityRunID
             self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
+            self.pollerScalingDecision = pollerScalingDecision
         }
     }
 }
@@ -2102,13 +2112,15 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
             retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
             priority: FieldReader.bytes(raw.pointee.priority),
             activityRunID: try FieldReader.text(raw.pointee.activity_run_id, "temporal.api.workflowservice.v1.PollActivityTaskQueueResponse.activity_run_id"),
-            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context),
+            pollerScalingDecision: try FieldReader.message(raw.pointee.poller_scaling_decision))
     }
 
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(23, self.propagatedNexusSerializationContext) }
         if !self.activityRunID.isEmpty { writer.text(20, self.activityRunID) }
         if !self.priority.isEmpty { writer.bytes(19, self.priority) }
+        if let value = self.pollerScalingDecision { do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) } }
         if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
         if let value = self.heartbeatTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
         if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
@@ -4308,10 +4320,12 @@ extension Temporal {
     public struct QueryWorkflowResponse: ComparedByEncoding {
         public var queryResult: [UInt8]
         public var queryRejected: Temporal.QueryRejected?
+        public var link: Temporal.Link?
 
-        public init(queryResult: [UInt8] = [], queryRejected: Temporal.QueryRejected? = nil) {
+        public init(queryResult: [UInt8] = [], queryRejected: Temporal.QueryRejected? = nil, link: Temporal.Link? = nil) {
             self.queryResult = queryResult
             self.queryRejected = queryRejected
+            self.link = link
         }
     }
 }
@@ -4332,10 +4346,12 @@ extension Temporal.QueryWorkflowResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             queryResult: FieldReader.bytes(raw.pointee.query_result),
-            queryRejected: try FieldReader.message(raw.pointee.query_rejected))
+            queryRejected: try FieldReader.message(raw.pointee.query_rejected),
+            link: try FieldReader.message(raw.pointee.link))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if let value = self.queryRejected { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.queryResult.isEmpty { writer.bytes(1, self.queryResult) }
     }
@@ -4500,10 +4516,12 @@ extension Temporal {
     public struct PollNexusTaskQueueResponse: ComparedByEncoding {
         public var taskToken: [UInt8]
         public var request: Temporal.NexusRequest?
+        public var pollerScalingDecision: Temporal.PollerScalingDecision?
 
-        public init(taskToken: [UInt8] = [], request: Temporal.NexusRequest? = nil) {
+        public init(taskToken: [UInt8] = [], request: Temporal.NexusRequest? = nil, pollerScalingDecision: Temporal.PollerScalingDecision? = nil) {
             self.taskToken = taskToken
             self.request = request
+            self.pollerScalingDecision = pollerScalingDecision
         }
     }
 }
@@ -4524,10 +4542,12 @@ extension Temporal.PollNexusTaskQueueResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             taskToken: FieldReader.bytes(raw.pointee.task_token),
-            request: try FieldReader.message(raw.pointee.request))
+            request: try FieldReader.message(raw.pointee.request),
+            pollerScalingDecision: try FieldReader.message(raw.pointee.poller_scaling_decision))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.pollerScalingDecision { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.taskToken.isEmpty { writer.bytes(1, self.taskToken) }
     }

@@ -42,6 +42,7 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities
   protobuf_c_boolean workflow_pause;
   protobuf_c_boolean standalone_activities;
   protobuf_c_boolean worker_poll_complete_on_shutdown;
+  protobuf_c_boolean poller_autoscaling;
   protobuf_c_boolean standalone_nexus_operation;
   protobuf_c_boolean workflow_update_callbacks;
   protobuf_c_boolean standalone_activity_start_delay;
@@ -50,7 +51,7 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__CAPABILITIES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__capabilities__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*

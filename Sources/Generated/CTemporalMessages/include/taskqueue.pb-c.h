@@ -22,6 +22,7 @@ typedef struct Temporal__Api__Taskqueue__V1__TaskQueue Temporal__Api__Taskqueue_
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueueMetadata Temporal__Api__Taskqueue__V1__TaskQueueMetadata;
 typedef struct Temporal__Api__Taskqueue__V1__StickyExecutionAttributes Temporal__Api__Taskqueue__V1__StickyExecutionAttributes;
 typedef struct Temporal__Api__Taskqueue__V1__PollerInfo Temporal__Api__Taskqueue__V1__PollerInfo;
+typedef struct Temporal__Api__Taskqueue__V1__PollerScalingDecision Temporal__Api__Taskqueue__V1__PollerScalingDecision;
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueueStats Temporal__Api__Taskqueue__V1__TaskQueueStats;
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection Temporal__Api__Taskqueue__V1__TaskQueueVersionSelection;
 typedef struct Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo Temporal__Api__Taskqueue__V1__TaskQueueVersionInfo;
@@ -84,11 +85,22 @@ struct  Temporal__Api__Taskqueue__V1__PollerInfo
   Temporal__Api__Common__V1__Timestamp *last_access_time;
   char *identity;
   double rate_per_second;
+  ProtobufCBinaryData worker_version_capabilities;
   Temporal__Api__Deployment__V1__WorkerDeploymentOptions *deployment_options;
 };
 #define TEMPORAL__API__TASKQUEUE__V1__POLLER_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__poller_info__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, 0, NULL }
+    , NULL, (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL }
+
+
+struct  Temporal__Api__Taskqueue__V1__PollerScalingDecision
+{
+  ProtobufCMessage base;
+  int32_t poll_request_delta_suggestion;
+};
+#define TEMPORAL__API__TASKQUEUE__V1__POLLER_SCALING_DECISION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&temporal__api__taskqueue__v1__poller_scaling_decision__descriptor) \
+    , 0 }
 
 
 struct  Temporal__Api__Taskqueue__V1__TaskQueueStats
@@ -357,6 +369,25 @@ Temporal__Api__Taskqueue__V1__PollerInfo *
                       const uint8_t       *data);
 void   temporal__api__taskqueue__v1__poller_info__free_unpacked
                      (Temporal__Api__Taskqueue__V1__PollerInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Temporal__Api__Taskqueue__V1__PollerScalingDecision methods */
+void   temporal__api__taskqueue__v1__poller_scaling_decision__init
+                     (Temporal__Api__Taskqueue__V1__PollerScalingDecision         *message);
+size_t temporal__api__taskqueue__v1__poller_scaling_decision__get_packed_size
+                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision   *message);
+size_t temporal__api__taskqueue__v1__poller_scaling_decision__pack
+                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision   *message,
+                      uint8_t             *out);
+size_t temporal__api__taskqueue__v1__poller_scaling_decision__pack_to_buffer
+                     (const Temporal__Api__Taskqueue__V1__PollerScalingDecision   *message,
+                      ProtobufCBuffer     *buffer);
+Temporal__Api__Taskqueue__V1__PollerScalingDecision *
+       temporal__api__taskqueue__v1__poller_scaling_decision__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   temporal__api__taskqueue__v1__poller_scaling_decision__free_unpacked
+                     (Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
                       ProtobufCAllocator *allocator);
 /* Temporal__Api__Taskqueue__V1__TaskQueueStats methods */
 void   temporal__api__taskqueue__v1__task_queue_stats__init
@@ -644,6 +675,9 @@ typedef void (*Temporal__Api__Taskqueue__V1__StickyExecutionAttributes_Closure)
 typedef void (*Temporal__Api__Taskqueue__V1__PollerInfo_Closure)
                  (const Temporal__Api__Taskqueue__V1__PollerInfo *message,
                   void *closure_data);
+typedef void (*Temporal__Api__Taskqueue__V1__PollerScalingDecision_Closure)
+                 (const Temporal__Api__Taskqueue__V1__PollerScalingDecision *message,
+                  void *closure_data);
 typedef void (*Temporal__Api__Taskqueue__V1__TaskQueueStats_Closure)
                  (const Temporal__Api__Taskqueue__V1__TaskQueueStats *message,
                   void *closure_data);
@@ -702,6 +736,7 @@ extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_metadata__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__sticky_execution_attributes__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__poller_info__descriptor;
+extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__poller_scaling_decision__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_stats__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_version_selection__descriptor;
 extern const ProtobufCMessageDescriptor temporal__api__taskqueue__v1__task_queue_version_info__descriptor;

@@ -640,6 +640,7 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse
   Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry **queries;
   size_t n_messages;
   Temporal__Api__Protocol__V1__Message **messages;
+  Temporal__Api__Taskqueue__V1__PollerScalingDecision *poller_scaling_decision;
   Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__HistoryCase _history_case;
   union {
     ProtobufCBinaryData history;
@@ -647,7 +648,7 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_workflow_task_queue_response__descriptor) \
-    , {0,NULL}, NULL, NULL, 0, 0, 0, 0, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0,NULL, 0,NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE___HISTORY__NOT_SET, {0} }
+    , {0,NULL}, NULL, NULL, 0, 0, 0, 0, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0,NULL, 0,NULL, NULL, TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_RESPONSE___HISTORY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities
@@ -775,10 +776,11 @@ struct  Temporal__Api__Workflowservice__V1__PollActivityTaskQueueResponse
   ProtobufCBinaryData priority;
   char *activity_run_id;
   ProtobufCBinaryData propagated_nexus_serialization_context;
+  Temporal__Api__Taskqueue__V1__PollerScalingDecision *poller_scaling_decision;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_ACTIVITY_TASK_QUEUE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_activity_task_queue_response__descriptor) \
-    , {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL} }
+    , {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, {0,NULL}, NULL, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, {0,NULL}, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__RecordActivityTaskHeartbeatRequest
@@ -1461,10 +1463,11 @@ struct  Temporal__Api__Workflowservice__V1__QueryWorkflowResponse
   ProtobufCMessage base;
   ProtobufCBinaryData query_result;
   Temporal__Api__Query__V1__QueryRejected *query_rejected;
+  Temporal__Api__Common__V1__Link *link;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__QUERY_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__query_workflow_response__descriptor) \
-    , {0,NULL}, NULL }
+    , {0,NULL}, NULL, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__DescribeWorkflowExecutionRequest
@@ -1521,10 +1524,11 @@ struct  Temporal__Api__Workflowservice__V1__PollNexusTaskQueueResponse
   ProtobufCMessage base;
   ProtobufCBinaryData task_token;
   Temporal__Api__Nexus__V1__Request *request;
+  Temporal__Api__Taskqueue__V1__PollerScalingDecision *poller_scaling_decision;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_NEXUS_TASK_QUEUE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_nexus_task_queue_response__descriptor) \
-    , {0,NULL}, NULL }
+    , {0,NULL}, NULL, NULL }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondNexusTaskCompletedRequest

@@ -30,8 +30,8 @@ struct Change {
     func context(in group: GroupID) -> ApplyContext { ApplyContext(group: group, index: index, timeMilliseconds: now) }
 
     /// The id of a run that the entry begins. Every node finds the same one.
-    func makeRunID(_ purpose: String) -> String {
-        var hash = StableHash(seed: index.rawValue)
+    func makeRunID(_ purpose: String, seed: UInt64 = 0) -> String {
+        var hash = StableHash(seed: index.rawValue ^ seed)
         hash.add(purpose)
         var random = SeededRandom(seed: hash.value)
         return UUIDText.make(milliseconds: now, &random)

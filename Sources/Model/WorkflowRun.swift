@@ -130,6 +130,10 @@ public final class WorkflowRun {
     public var recordCount: Int { records.count + droppedRecordCount }
     /// What it counts for in the limits.
     public package(set) var byteCount: Int
+    /// The run's id in Temporal's API. Empty for a run in the format of release 0.1.0.
+    package var uuid = ""
+    /// False for a run that began below protocol level 8.
+    package var hasUniqueKeys = false
     /// False for one whose time to begin has not come.
     package var isDue = true
     /// The entry that asks it to end; 0: none does.

@@ -47,6 +47,7 @@ extension Execution {
                     ownerIncarnation: asked.ownerIncarnation, requestID: request.requestID,
                     trace: TraceContext(asked.trace)),
                 ApplyContext(group: id.group, index: id.index, timeMilliseconds: state.startedMilliseconds))
+            (run.uuid, run.hasUniqueKeys) = (state.runID, asked.hasUniqueKeys)
             run.epoch = asked.epoch
             run.stalled = asked.stalled
             run.isDue = state.firstTaskMilliseconds == 0
@@ -221,7 +222,7 @@ extension FunctionState {
     init(_ run: WorkflowRun) {
         self.init(
             version: run.version, owner: run.owner, ownerIncarnation: run.ownerIncarnation, epoch: run.epoch,
-            stalled: run.stalled, trace: run.trace?.description ?? "")
+            stalled: run.stalled, trace: run.trace?.description ?? "", hasUniqueKeys: run.hasUniqueKeys)
     }
 
     /// Of a run that follows on this one: its owner begins with it.

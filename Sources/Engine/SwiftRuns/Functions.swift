@@ -162,7 +162,7 @@ extension ExecutionMachine {
 extension ExecutionCommand.Start {
     fileprivate init(_ start: Command.Start, _ change: borrowing Change) {
         self.init(
-            runID: change.makeRunID(start.workflowID),
+            runID: change.makeRunID(start.workflowID, seed: change.rules.makesUniqueKeys ? start.seed : 0),
             request: Temporal.StartWorkflowExecutionRequest(
                 workflowID: start.workflowID, workflowType: Temporal.WorkflowType(name: start.type),
                 taskQueue: Temporal.TaskQueue(name: Execution.functionQueue, kind: .normal), input: start.input.list,

@@ -5480,7 +5480,7 @@ const ProtobufCMessageDescriptor raftoral__execution_input__descriptor =
   (ProtobufCMessageInit) raftoral__execution_input__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptors[12] =
 {
   {
     "workflow_id",
@@ -5614,6 +5614,18 @@ static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "seed",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowStart, seed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
   3,   /* field[3] = input */
@@ -5622,16 +5634,18 @@ static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
   5,   /* field[5] = owner_incarnation */
   4,   /* field[4] = owner_node_id */
   6,   /* field[6] = request_id */
+  11,   /* field[11] = seed */
   7,   /* field[7] = traceparent */
   8,   /* field[8] = tracestate */
   2,   /* field[2] = version */
   0,   /* field[0] = workflow_id */
   1,   /* field[1] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__workflow_start__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__workflow_start__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 130, 11 },
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
 {
@@ -5641,10 +5655,10 @@ const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
   "Raftoral__WorkflowStart",
   "raftoral",
   sizeof(Raftoral__WorkflowStart),
-  11,
+  12,
   raftoral__workflow_start__field_descriptors,
   raftoral__workflow_start__field_indices_by_name,
-  1,  raftoral__workflow_start__number_ranges,
+  2,  raftoral__workflow_start__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7141,7 +7155,7 @@ const ProtobufCMessageDescriptor raftoral__run_options__descriptor =
   (ProtobufCMessageInit) raftoral__run_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__start_workflow_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__start_workflow_response__field_descriptors[3] =
 {
   {
     "workflow_id",
@@ -7167,15 +7181,29 @@ static const ProtobufCFieldDescriptor raftoral__start_workflow_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartWorkflowResponse, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__start_workflow_response__field_indices_by_name[] = {
   1,   /* field[1] = run_id */
+  2,   /* field[2] = run_uuid */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__start_workflow_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__start_workflow_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 130, 2 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__start_workflow_response__descriptor =
 {
@@ -7185,14 +7213,14 @@ const ProtobufCMessageDescriptor raftoral__start_workflow_response__descriptor =
   "Raftoral__StartWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__StartWorkflowResponse),
-  2,
+  3,
   raftoral__start_workflow_response__field_descriptors,
   raftoral__start_workflow_response__field_indices_by_name,
-  1,  raftoral__start_workflow_response__number_ranges,
+  2,  raftoral__start_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__start_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_workflow_result_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__get_workflow_result_request__field_descriptors[4] =
 {
   {
     "workflow_id",
@@ -7230,16 +7258,30 @@ static const ProtobufCFieldDescriptor raftoral__get_workflow_result_request__fie
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkflowResultRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_workflow_result_request__field_indices_by_name[] = {
   2,   /* field[2] = namespace */
   1,   /* field[1] = run_id */
+  3,   /* field[3] = run_uuid */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__get_workflow_result_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__get_workflow_result_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 130, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__get_workflow_result_request__descriptor =
 {
@@ -7249,10 +7291,10 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_result_request__descript
   "Raftoral__GetWorkflowResultRequest",
   "raftoral",
   sizeof(Raftoral__GetWorkflowResultRequest),
-  3,
+  4,
   raftoral__get_workflow_result_request__field_descriptors,
   raftoral__get_workflow_result_request__field_indices_by_name,
-  1,  raftoral__get_workflow_result_request__number_ranges,
+  2,  raftoral__get_workflow_result_request__number_ranges,
   (ProtobufCMessageInit) raftoral__get_workflow_result_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7320,7 +7362,7 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_result_response__descrip
   (ProtobufCMessageInit) raftoral__get_workflow_result_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_request__field_descriptors[5] =
 {
   {
     "workflow_id",
@@ -7370,17 +7412,31 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_request__field
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_request__field_indices_by_name[] = {
   3,   /* field[3] = namespace */
   1,   /* field[1] = run_id */
+  4,   /* field[4] = run_uuid */
   2,   /* field[2] = stale */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__describe_workflow_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__describe_workflow_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 130, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_request__descriptor =
 {
@@ -7390,14 +7446,14 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_request__descriptor
   "Raftoral__DescribeWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowRequest),
-  4,
+  5,
   raftoral__describe_workflow_request__field_descriptors,
   raftoral__describe_workflow_request__field_indices_by_name,
-  1,  raftoral__describe_workflow_request__number_ranges,
+  2,  raftoral__describe_workflow_request__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_summary__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__workflow_summary__field_descriptors[14] =
 {
   {
     "workflow_id",
@@ -7543,6 +7599,30 @@ static const ProtobufCFieldDescriptor raftoral__workflow_summary__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowSummary, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "task_queue",
+    131,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowSummary, task_queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_summary__field_indices_by_name[] = {
   9,   /* field[9] = checkpoint_count */
@@ -7551,17 +7631,20 @@ static const unsigned raftoral__workflow_summary__field_indices_by_name[] = {
   11,   /* field[11] = is_continued */
   5,   /* field[5] = owner_node_id */
   1,   /* field[1] = run_id */
+  12,   /* field[12] = run_uuid */
   10,   /* field[10] = stalled */
   7,   /* field[7] = started_milliseconds */
   4,   /* field[4] = status */
+  13,   /* field[13] = task_queue */
   3,   /* field[3] = version */
   0,   /* field[0] = workflow_id */
   2,   /* field[2] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__workflow_summary__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__workflow_summary__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 130, 12 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_summary__descriptor =
 {
@@ -7571,14 +7654,14 @@ const ProtobufCMessageDescriptor raftoral__workflow_summary__descriptor =
   "Raftoral__WorkflowSummary",
   "raftoral",
   sizeof(Raftoral__WorkflowSummary),
-  12,
+  14,
   raftoral__workflow_summary__field_descriptors,
   raftoral__workflow_summary__field_indices_by_name,
-  1,  raftoral__workflow_summary__number_ranges,
+  2,  raftoral__workflow_summary__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descriptors[11] =
 {
   {
     "position",
@@ -7700,11 +7783,24 @@ static const ProtobufCFieldDescriptor raftoral__checkpoint_summary__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "idempotency_key",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CheckpointSummary, idempotency_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__checkpoint_summary__field_indices_by_name[] = {
   6,   /* field[6] = attempt */
   5,   /* field[5] = epoch */
   4,   /* field[4] = failure */
+  10,   /* field[10] = idempotency_key */
   9,   /* field[9] = is_pending */
   1,   /* field[1] = key */
   2,   /* field[2] = kind */
@@ -7713,10 +7809,11 @@ static const unsigned raftoral__checkpoint_summary__field_indices_by_name[] = {
   8,   /* field[8] = recorded_milliseconds */
   3,   /* field[3] = value */
 };
-static const ProtobufCIntRange raftoral__checkpoint_summary__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__checkpoint_summary__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 130, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__checkpoint_summary__descriptor =
 {
@@ -7726,10 +7823,10 @@ const ProtobufCMessageDescriptor raftoral__checkpoint_summary__descriptor =
   "Raftoral__CheckpointSummary",
   "raftoral",
   sizeof(Raftoral__CheckpointSummary),
-  10,
+  11,
   raftoral__checkpoint_summary__field_descriptors,
   raftoral__checkpoint_summary__field_indices_by_name,
-  1,  raftoral__checkpoint_summary__number_ranges,
+  2,  raftoral__checkpoint_summary__number_ranges,
   (ProtobufCMessageInit) raftoral__checkpoint_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -7835,7 +7932,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_at
   (ProtobufCMessageInit) raftoral__describe_workflow_response__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[13] =
 {
   {
     "summary",
@@ -7969,24 +8066,51 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "further_arguments",
+    130,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__DescribeWorkflowResponse, n_further_arguments),
+    offsetof(Raftoral__DescribeWorkflowResponse, further_arguments),
+    &raftoral__payload__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_idempotency_key",
+    131,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, next_idempotency_key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_response__field_indices_by_name[] = {
   7,   /* field[7] = cancel_log_index */
   8,   /* field[8] = cancel_reason */
   4,   /* field[4] = checkpoints */
   3,   /* field[3] = failure */
+  11,   /* field[11] = further_arguments */
   1,   /* field[1] = input */
   9,   /* field[9] = memo */
+  12,   /* field[12] = next_idempotency_key */
   2,   /* field[2] = result */
   10,   /* field[10] = search_attributes */
   0,   /* field[0] = summary */
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
 };
-static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 130, 11 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor =
 {
@@ -7996,10 +8120,10 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   "Raftoral__DescribeWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowResponse),
-  11,
+  13,
   raftoral__describe_workflow_response__field_descriptors,
   raftoral__describe_workflow_response__field_indices_by_name,
-  1,  raftoral__describe_workflow_response__number_ranges,
+  2,  raftoral__describe_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8221,7 +8345,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_count__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_count__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__terminate_workflow_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__terminate_workflow_request__field_descriptors[5] =
 {
   {
     "workflow_id",
@@ -8271,17 +8395,31 @@ static const ProtobufCFieldDescriptor raftoral__terminate_workflow_request__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TerminateWorkflowRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__terminate_workflow_request__field_indices_by_name[] = {
   3,   /* field[3] = namespace */
   2,   /* field[2] = reason */
   1,   /* field[1] = run_id */
+  4,   /* field[4] = run_uuid */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__terminate_workflow_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__terminate_workflow_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 130, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__terminate_workflow_request__descriptor =
 {
@@ -8291,14 +8429,14 @@ const ProtobufCMessageDescriptor raftoral__terminate_workflow_request__descripto
   "Raftoral__TerminateWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__TerminateWorkflowRequest),
-  4,
+  5,
   raftoral__terminate_workflow_request__field_descriptors,
   raftoral__terminate_workflow_request__field_indices_by_name,
-  1,  raftoral__terminate_workflow_request__number_ranges,
+  2,  raftoral__terminate_workflow_request__number_ranges,
   (ProtobufCMessageInit) raftoral__terminate_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__terminate_workflow_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__terminate_workflow_response__field_descriptors[3] =
 {
   {
     "run_id",
@@ -8324,15 +8462,29 @@ static const ProtobufCFieldDescriptor raftoral__terminate_workflow_response__fie
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TerminateWorkflowResponse, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__terminate_workflow_response__field_indices_by_name[] = {
   0,   /* field[0] = run_id */
+  2,   /* field[2] = run_uuid */
   1,   /* field[1] = status */
 };
-static const ProtobufCIntRange raftoral__terminate_workflow_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__terminate_workflow_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 130, 2 },
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__terminate_workflow_response__descriptor =
 {
@@ -8342,14 +8494,14 @@ const ProtobufCMessageDescriptor raftoral__terminate_workflow_response__descript
   "Raftoral__TerminateWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__TerminateWorkflowResponse),
-  2,
+  3,
   raftoral__terminate_workflow_response__field_descriptors,
   raftoral__terminate_workflow_response__field_indices_by_name,
-  1,  raftoral__terminate_workflow_response__number_ranges,
+  2,  raftoral__terminate_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__terminate_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__delete_workflow_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__delete_workflow_request__field_descriptors[4] =
 {
   {
     "workflow_id",
@@ -8387,16 +8539,30 @@ static const ProtobufCFieldDescriptor raftoral__delete_workflow_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DeleteWorkflowRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__delete_workflow_request__field_indices_by_name[] = {
   2,   /* field[2] = namespace */
   1,   /* field[1] = run_id */
+  3,   /* field[3] = run_uuid */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__delete_workflow_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__delete_workflow_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 130, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__delete_workflow_request__descriptor =
 {
@@ -8406,10 +8572,10 @@ const ProtobufCMessageDescriptor raftoral__delete_workflow_request__descriptor =
   "Raftoral__DeleteWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__DeleteWorkflowRequest),
-  3,
+  4,
   raftoral__delete_workflow_request__field_descriptors,
   raftoral__delete_workflow_request__field_indices_by_name,
-  1,  raftoral__delete_workflow_request__number_ranges,
+  2,  raftoral__delete_workflow_request__number_ranges,
   (ProtobufCMessageInit) raftoral__delete_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8743,7 +8909,7 @@ const ProtobufCMessageDescriptor raftoral__limit_usage__descriptor =
   (ProtobufCMessageInit) raftoral__limit_usage__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_descriptors[7] =
 {
   {
     "workflow_id",
@@ -8817,19 +8983,33 @@ static const ProtobufCFieldDescriptor raftoral__signal_workflow_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SignalWorkflowRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__signal_workflow_request__field_indices_by_name[] = {
   2,   /* field[2] = name */
   5,   /* field[5] = namespace */
   4,   /* field[4] = request_id */
   1,   /* field[1] = run_id */
+  6,   /* field[6] = run_uuid */
   3,   /* field[3] = value */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__signal_workflow_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__signal_workflow_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 130, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__signal_workflow_request__descriptor =
 {
@@ -8839,10 +9019,10 @@ const ProtobufCMessageDescriptor raftoral__signal_workflow_request__descriptor =
   "Raftoral__SignalWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__SignalWorkflowRequest),
-  6,
+  7,
   raftoral__signal_workflow_request__field_descriptors,
   raftoral__signal_workflow_request__field_indices_by_name,
-  1,  raftoral__signal_workflow_request__number_ranges,
+  2,  raftoral__signal_workflow_request__number_ranges,
   (ProtobufCMessageInit) raftoral__signal_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8864,7 +9044,7 @@ const ProtobufCMessageDescriptor raftoral__signal_workflow_response__descriptor 
   (ProtobufCMessageInit) raftoral__signal_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__cancel_workflow_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__cancel_workflow_request__field_descriptors[5] =
 {
   {
     "workflow_id",
@@ -8914,17 +9094,31 @@ static const ProtobufCFieldDescriptor raftoral__cancel_workflow_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CancelWorkflowRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__cancel_workflow_request__field_indices_by_name[] = {
   3,   /* field[3] = namespace */
   2,   /* field[2] = reason */
   1,   /* field[1] = run_id */
+  4,   /* field[4] = run_uuid */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__cancel_workflow_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__cancel_workflow_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 130, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__cancel_workflow_request__descriptor =
 {
@@ -8934,10 +9128,10 @@ const ProtobufCMessageDescriptor raftoral__cancel_workflow_request__descriptor =
   "Raftoral__CancelWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__CancelWorkflowRequest),
-  4,
+  5,
   raftoral__cancel_workflow_request__field_descriptors,
   raftoral__cancel_workflow_request__field_indices_by_name,
-  1,  raftoral__cancel_workflow_request__number_ranges,
+  2,  raftoral__cancel_workflow_request__number_ranges,
   (ProtobufCMessageInit) raftoral__cancel_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8959,7 +9153,7 @@ const ProtobufCMessageDescriptor raftoral__cancel_workflow_response__descriptor 
   (ProtobufCMessageInit) raftoral__cancel_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_request__field_descriptors[5] =
 {
   {
     "workflow_id",
@@ -9009,17 +9203,31 @@ static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_request__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkflowProgressRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_workflow_progress_request__field_indices_by_name[] = {
   2,   /* field[2] = after_log_index */
   3,   /* field[3] = namespace */
   1,   /* field[1] = run_id */
+  4,   /* field[4] = run_uuid */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__get_workflow_progress_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__get_workflow_progress_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 130, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__get_workflow_progress_request__descriptor =
 {
@@ -9029,14 +9237,14 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_progress_request__descri
   "Raftoral__GetWorkflowProgressRequest",
   "raftoral",
   sizeof(Raftoral__GetWorkflowProgressRequest),
-  4,
+  5,
   raftoral__get_workflow_progress_request__field_descriptors,
   raftoral__get_workflow_progress_request__field_indices_by_name,
-  1,  raftoral__get_workflow_progress_request__number_ranges,
+  2,  raftoral__get_workflow_progress_request__number_ranges,
   (ProtobufCMessageInit) raftoral__get_workflow_progress_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_response__field_descriptors[5] =
 {
   {
     "run_id",
@@ -9086,17 +9294,31 @@ static const ProtobufCFieldDescriptor raftoral__get_workflow_progress_response__
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetWorkflowProgressResponse, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_workflow_progress_response__field_indices_by_name[] = {
   2,   /* field[2] = log_index */
   1,   /* field[1] = progress */
   0,   /* field[0] = run_id */
+  4,   /* field[4] = run_uuid */
   3,   /* field[3] = status */
 };
-static const ProtobufCIntRange raftoral__get_workflow_progress_response__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__get_workflow_progress_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 130, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__get_workflow_progress_response__descriptor =
 {
@@ -9106,14 +9328,14 @@ const ProtobufCMessageDescriptor raftoral__get_workflow_progress_response__descr
   "Raftoral__GetWorkflowProgressResponse",
   "raftoral",
   sizeof(Raftoral__GetWorkflowProgressResponse),
-  4,
+  5,
   raftoral__get_workflow_progress_response__field_descriptors,
   raftoral__get_workflow_progress_response__field_indices_by_name,
-  1,  raftoral__get_workflow_progress_response__number_ranges,
+  2,  raftoral__get_workflow_progress_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_workflow_progress_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__query_workflow_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__query_workflow_request__field_descriptors[5] =
 {
   {
     "workflow_id",
@@ -9163,17 +9385,31 @@ static const ProtobufCFieldDescriptor raftoral__query_workflow_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__QueryWorkflowRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__query_workflow_request__field_indices_by_name[] = {
   2,   /* field[2] = name */
   3,   /* field[3] = namespace */
   1,   /* field[1] = run_id */
+  4,   /* field[4] = run_uuid */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__query_workflow_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__query_workflow_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 130, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__query_workflow_request__descriptor =
 {
@@ -9183,10 +9419,10 @@ const ProtobufCMessageDescriptor raftoral__query_workflow_request__descriptor =
   "Raftoral__QueryWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__QueryWorkflowRequest),
-  4,
+  5,
   raftoral__query_workflow_request__field_descriptors,
   raftoral__query_workflow_request__field_indices_by_name,
-  1,  raftoral__query_workflow_request__number_ranges,
+  2,  raftoral__query_workflow_request__number_ranges,
   (ProtobufCMessageInit) raftoral__query_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9228,7 +9464,7 @@ const ProtobufCMessageDescriptor raftoral__query_workflow_response__descriptor =
   (ProtobufCMessageInit) raftoral__query_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__update_workflow_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__update_workflow_request__field_descriptors[7] =
 {
   {
     "workflow_id",
@@ -9302,6 +9538,18 @@ static const ProtobufCFieldDescriptor raftoral__update_workflow_request__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "run_uuid",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__UpdateWorkflowRequest, run_uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__update_workflow_request__field_indices_by_name[] = {
   3,   /* field[3] = input */
@@ -9309,12 +9557,14 @@ static const unsigned raftoral__update_workflow_request__field_indices_by_name[]
   5,   /* field[5] = namespace */
   4,   /* field[4] = request_id */
   1,   /* field[1] = run_id */
+  6,   /* field[6] = run_uuid */
   0,   /* field[0] = workflow_id */
 };
-static const ProtobufCIntRange raftoral__update_workflow_request__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__update_workflow_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 130, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__update_workflow_request__descriptor =
 {
@@ -9324,10 +9574,10 @@ const ProtobufCMessageDescriptor raftoral__update_workflow_request__descriptor =
   "Raftoral__UpdateWorkflowRequest",
   "raftoral",
   sizeof(Raftoral__UpdateWorkflowRequest),
-  6,
+  7,
   raftoral__update_workflow_request__field_descriptors,
   raftoral__update_workflow_request__field_indices_by_name,
-  1,  raftoral__update_workflow_request__number_ranges,
+  2,  raftoral__update_workflow_request__number_ranges,
   (ProtobufCMessageInit) raftoral__update_workflow_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

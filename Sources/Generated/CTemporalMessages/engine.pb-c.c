@@ -9235,7 +9235,7 @@ const ProtobufCMessageDescriptor raftoral__engine__attached_request__descriptor 
   (ProtobufCMessageInit) raftoral__engine__attached_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_descriptors[9] =
 {
   {
     "version",
@@ -9333,9 +9333,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__function_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_unique_keys",
+    130,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__FunctionState, has_unique_keys),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__function_state__field_indices_by_name[] = {
   3,   /* field[3] = epoch */
+  8,   /* field[8] = has_unique_keys */
   1,   /* field[1] = owner */
   2,   /* field[2] = owner_incarnation */
   7,   /* field[7] = parked_event_count */
@@ -9344,10 +9357,11 @@ static const unsigned raftoral__engine__function_state__field_indices_by_name[] 
   5,   /* field[5] = trace */
   0,   /* field[0] = version */
 };
-static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__function_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 130, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
 {
@@ -9357,10 +9371,10 @@ const ProtobufCMessageDescriptor raftoral__engine__function_state__descriptor =
   "Raftoral__Engine__FunctionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__FunctionState),
-  8,
+  9,
   raftoral__engine__function_state__field_descriptors,
   raftoral__engine__function_state__field_indices_by_name,
-  1,  raftoral__engine__function_state__number_ranges,
+  2,  raftoral__engine__function_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__function_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

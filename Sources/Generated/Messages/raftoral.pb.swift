@@ -875,8 +875,10 @@ extension Command {
         public var namespace: String
         /// Likewise.
         public var options: RunOptions?
+        /// Random; makes the run's UUID differ from those of other clusters. From protocol level 8 on.
+        public var seed: UInt64
 
-        public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, requestID: String = "", trace: TraceContext? = nil, namespace: String = "", options: RunOptions? = nil) {
+        public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, requestID: String = "", trace: TraceContext? = nil, namespace: String = "", options: RunOptions? = nil, seed: UInt64 = 0) {
             self.workflowID = workflowID
             self.type = type
             self.version = version
@@ -887,6 +889,7 @@ extension Command {
             self.trace = trace
             self.namespace = namespace
             self.options = options
+            self.seed = seed
         }
     }
 }
@@ -906,10 +909,12 @@ extension Command.Start: ProtobufMapped {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.WorkflowStart.request_id"),
             trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.WorkflowStart.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.WorkflowStart.tracestate")),
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.WorkflowStart.namespace"),
-            options: try FieldReader.message(raw.pointee.options))
+            options: try FieldReader.message(raw.pointee.options),
+            seed: raw.pointee.seed)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.seed != 0 { writer.varint(130, UInt64(truncatingIfNeeded: self.seed)) }
         if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
         if !self.namespace.isEmpty { writer.text(10, self.namespace) }
         if !(self.trace?.tracestate ?? "").isEmpty { writer.text(9, (self.trace?.tracestate ?? "")) }
@@ -1550,10 +1555,13 @@ extension RunOptions: ProtobufMessage {
 public struct StartWorkflowResponse: WireMessage {
     public var workflowID: String
     public var runID: RunID
+    /// The run's id in Temporal's API and the web UI.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID) {
+    public init(workflowID: String = "", runID: RunID, runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
+        self.runUUID = runUUID
     }
 }
 
@@ -1573,10 +1581,12 @@ extension StartWorkflowResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.StartWorkflowResponse.workflow_id"),
-            runID: try FieldReader.run(raw.pointee.run_id, "raftoral.StartWorkflowResponse.run_id"))
+            runID: try FieldReader.run(raw.pointee.run_id, "raftoral.StartWorkflowResponse.run_id"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.StartWorkflowResponse.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         writer.run(2, self.runID)
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
     }
@@ -1589,11 +1599,14 @@ public struct GetWorkflowResultRequest: WireMessage {
     public var runID: RunID?
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -1614,10 +1627,12 @@ extension GetWorkflowResultRequest: ProtobufMessage {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.GetWorkflowResultRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.GetWorkflowResultRequest.run_id"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetWorkflowResultRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetWorkflowResultRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.GetWorkflowResultRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(3, self.namespace) }
         if let value = self.runID { writer.run(2, value) }
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
@@ -1674,12 +1689,15 @@ public struct DescribeWorkflowRequest: WireMessage {
     public var stale: Bool
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, stale: Bool = false, namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, stale: Bool = false, namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.stale = stale
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -1701,10 +1719,12 @@ extension DescribeWorkflowRequest: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.DescribeWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.DescribeWorkflowRequest.run_id"),
             stale: raw.pointee.stale != 0,
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DescribeWorkflowRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DescribeWorkflowRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.DescribeWorkflowRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
         if self.stale { writer.varint(3, self.stale ? 1 : 0) }
         if let value = self.runID { writer.run(2, value) }
@@ -1730,8 +1750,12 @@ public struct WorkflowSummary: WireMessage {
     public var stalled: String
     /// With COMPLETED: the workflow has continued as new.
     public var isContinued: Bool
+    /// The run's id in Temporal's API and the web UI.
+    public var runUUID: String
+    /// Of the workers that execute the run; empty for a Swift workflow.
+    public var taskQueue: String
 
-    public init(workflowID: String = "", runID: RunID, type: String = "", version: UInt32 = 0, status: WorkflowStatus, ownerNodeID: NodeID = 0, epoch: Epoch = 0, startedMilliseconds: Int64 = 0, endedMilliseconds: Int64 = 0, checkpointCount: UInt32 = 0, stalled: String = "", isContinued: Bool = false) {
+    public init(workflowID: String = "", runID: RunID, type: String = "", version: UInt32 = 0, status: WorkflowStatus, ownerNodeID: NodeID = 0, epoch: Epoch = 0, startedMilliseconds: Int64 = 0, endedMilliseconds: Int64 = 0, checkpointCount: UInt32 = 0, stalled: String = "", isContinued: Bool = false, runUUID: String = "", taskQueue: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.type = type
@@ -1744,6 +1768,8 @@ public struct WorkflowSummary: WireMessage {
         self.checkpointCount = checkpointCount
         self.stalled = stalled
         self.isContinued = isContinued
+        self.runUUID = runUUID
+        self.taskQueue = taskQueue
     }
 }
 
@@ -1773,10 +1799,14 @@ extension WorkflowSummary: ProtobufMessage {
             endedMilliseconds: raw.pointee.ended_milliseconds,
             checkpointCount: raw.pointee.checkpoint_count,
             stalled: try FieldReader.text(raw.pointee.stalled, "raftoral.WorkflowSummary.stalled"),
-            isContinued: raw.pointee.is_continued != 0)
+            isContinued: raw.pointee.is_continued != 0,
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.WorkflowSummary.run_uuid"),
+            taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.WorkflowSummary.task_queue"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.taskQueue.isEmpty { writer.text(131, self.taskQueue) }
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if self.isContinued { writer.varint(12, self.isContinued ? 1 : 0) }
         if !self.stalled.isEmpty { writer.text(11, self.stalled) }
         if self.checkpointCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.checkpointCount)) }
@@ -1807,8 +1837,10 @@ public struct CheckpointSummary: WireMessage {
     public var recordedMilliseconds: Int64
     /// What the run waits for has not come.
     public var isPending: Bool
+    /// Of a step: the description of its StepToken.
+    public var idempotencyKey: String
 
-    public init(position: UInt32 = 0, key: String = "", kind: String = "", value: Payload? = nil, failure: String = "", epoch: Epoch = 0, attempt: UInt32 = 0, logIndex: LogIndex = 0, recordedMilliseconds: Int64 = 0, isPending: Bool = false) {
+    public init(position: UInt32 = 0, key: String = "", kind: String = "", value: Payload? = nil, failure: String = "", epoch: Epoch = 0, attempt: UInt32 = 0, logIndex: LogIndex = 0, recordedMilliseconds: Int64 = 0, isPending: Bool = false, idempotencyKey: String = "") {
         self.position = position
         self.key = key
         self.kind = kind
@@ -1819,6 +1851,7 @@ public struct CheckpointSummary: WireMessage {
         self.logIndex = logIndex
         self.recordedMilliseconds = recordedMilliseconds
         self.isPending = isPending
+        self.idempotencyKey = idempotencyKey
     }
 }
 
@@ -1846,10 +1879,12 @@ extension CheckpointSummary: ProtobufMessage {
             attempt: raw.pointee.attempt,
             logIndex: try FieldReader.identifier(raw.pointee.log_index, "raftoral.CheckpointSummary.log_index"),
             recordedMilliseconds: raw.pointee.recorded_milliseconds,
-            isPending: raw.pointee.is_pending != 0)
+            isPending: raw.pointee.is_pending != 0,
+            idempotencyKey: try FieldReader.text(raw.pointee.idempotency_key, "raftoral.CheckpointSummary.idempotency_key"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.idempotencyKey.isEmpty { writer.text(130, self.idempotencyKey) }
         if self.isPending { writer.varint(10, self.isPending ? 1 : 0) }
         if self.recordedMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.recordedMilliseconds)) }
         if self.logIndex.rawValue != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.logIndex.rawValue)) }
@@ -1877,8 +1912,12 @@ public struct DescribeWorkflowResponse: WireMessage {
     public var cancelReason: String
     public var memo: [String: Payload]
     public var searchAttributes: [String: Payload]
+    /// After input, which is the first one.
+    public var furtherArguments: [Payload]
+    /// Of a Swift run that has not completed: that of the first position without a record.
+    public var nextIdempotencyKey: String
 
-    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:]) {
+    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "") {
         self.summary = summary
         self.input = input
         self.result = result
@@ -1889,6 +1928,8 @@ public struct DescribeWorkflowResponse: WireMessage {
         self.cancelReason = cancelReason
         self.memo = memo
         self.searchAttributes = searchAttributes
+        self.furtherArguments = furtherArguments
+        self.nextIdempotencyKey = nextIdempotencyKey
     }
 }
 
@@ -1916,10 +1957,14 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             cancelLogIndex: try FieldReader.identifier(raw.pointee.cancel_log_index, "raftoral.DescribeWorkflowResponse.cancel_log_index"),
             cancelReason: try FieldReader.text(raw.pointee.cancel_reason, "raftoral.DescribeWorkflowResponse.cancel_reason"),
             memo: try FieldReader.map(raw.pointee.n_memo, raw.pointee.memo) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.memo"), try FieldReader.messageOrBlank(entry.pointee.value)) },
-            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) })
+            searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) },
+            furtherArguments: try FieldReader.list(raw.pointee.n_further_arguments, raw.pointee.further_arguments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DescribeWorkflowResponse.further_arguments") },
+            nextIdempotencyKey: try FieldReader.text(raw.pointee.next_idempotency_key, "raftoral.DescribeWorkflowResponse.next_idempotency_key"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.nextIdempotencyKey.isEmpty { writer.text(131, self.nextIdempotencyKey) }
+        for element in self.furtherArguments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(130, since: mark) } }
         if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(11, since: entry) } }
         if !self.memo.isEmpty { for (key, element) in FieldWriter.descending(self.memo) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(10, since: entry) } }
         if !self.cancelReason.isEmpty { writer.text(9, self.cancelReason) }
@@ -2079,12 +2124,15 @@ public struct TerminateWorkflowRequest: WireMessage {
     public var reason: String
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, reason: String = "", namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, reason: String = "", namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.reason = reason
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -2106,10 +2154,12 @@ extension TerminateWorkflowRequest: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.TerminateWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.TerminateWorkflowRequest.run_id"),
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.TerminateWorkflowRequest.reason"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.TerminateWorkflowRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.TerminateWorkflowRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.TerminateWorkflowRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
         if !self.reason.isEmpty { writer.text(3, self.reason) }
         if let value = self.runID { writer.run(2, value) }
@@ -2122,10 +2172,13 @@ public struct TerminateWorkflowResponse: WireMessage {
     public var runID: RunID
     /// TERMINATED, or how the run had ended before.
     public var status: WorkflowStatus
+    /// The run's id in Temporal's API and the web UI.
+    public var runUUID: String
 
-    public init(runID: RunID, status: WorkflowStatus) {
+    public init(runID: RunID, status: WorkflowStatus, runUUID: String = "") {
         self.runID = runID
         self.status = status
+        self.runUUID = runUUID
     }
 }
 
@@ -2145,10 +2198,12 @@ extension TerminateWorkflowResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             runID: try FieldReader.run(raw.pointee.run_id, "raftoral.TerminateWorkflowResponse.run_id"),
-            status: try FieldReader.code(raw.pointee.status.rawValue, "raftoral.TerminateWorkflowResponse.status"))
+            status: try FieldReader.code(raw.pointee.status.rawValue, "raftoral.TerminateWorkflowResponse.status"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.TerminateWorkflowResponse.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if self.status.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.status.rawValue)) }
         writer.run(1, self.runID)
     }
@@ -2160,11 +2215,14 @@ public struct DeleteWorkflowRequest: WireMessage {
     public var runID: RunID?
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -2185,10 +2243,12 @@ extension DeleteWorkflowRequest: ProtobufMessage {
         self.init(
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.DeleteWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.DeleteWorkflowRequest.run_id"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DeleteWorkflowRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.DeleteWorkflowRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.DeleteWorkflowRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(3, self.namespace) }
         if let value = self.runID { writer.run(2, value) }
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
@@ -2451,14 +2511,17 @@ public struct SignalWorkflowRequest: WireMessage {
     public var requestID: String
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", value: Payload? = nil, requestID: String = "", namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", value: Payload? = nil, requestID: String = "", namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.name = name
         self.value = value
         self.requestID = requestID
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -2482,10 +2545,12 @@ extension SignalWorkflowRequest: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "raftoral.SignalWorkflowRequest.name"),
             value: try FieldReader.message(raw.pointee.value),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.SignalWorkflowRequest.request_id"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SignalWorkflowRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SignalWorkflowRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.SignalWorkflowRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(6, self.namespace) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -2529,12 +2594,15 @@ public struct CancelWorkflowRequest: WireMessage {
     public var reason: String
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, reason: String = "", namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, reason: String = "", namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.reason = reason
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -2556,10 +2624,12 @@ extension CancelWorkflowRequest: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.CancelWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.CancelWorkflowRequest.run_id"),
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.CancelWorkflowRequest.reason"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CancelWorkflowRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CancelWorkflowRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.CancelWorkflowRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
         if !self.reason.isEmpty { writer.text(3, self.reason) }
         if let value = self.runID { writer.run(2, value) }
@@ -2602,12 +2672,15 @@ public struct GetWorkflowProgressRequest: WireMessage {
     public var afterLogIndex: LogIndex
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, afterLogIndex: LogIndex = 0, namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, afterLogIndex: LogIndex = 0, namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.afterLogIndex = afterLogIndex
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -2629,10 +2702,12 @@ extension GetWorkflowProgressRequest: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.GetWorkflowProgressRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.GetWorkflowProgressRequest.run_id"),
             afterLogIndex: try FieldReader.identifier(raw.pointee.after_log_index, "raftoral.GetWorkflowProgressRequest.after_log_index"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetWorkflowProgressRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetWorkflowProgressRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.GetWorkflowProgressRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
         if self.afterLogIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.afterLogIndex.rawValue)) }
         if let value = self.runID { writer.run(2, value) }
@@ -2648,12 +2723,15 @@ public struct GetWorkflowProgressResponse: WireMessage {
     /// Of the report; 0 without one.
     public var logIndex: LogIndex
     public var status: WorkflowStatus
+    /// The run's id in Temporal's API and the web UI.
+    public var runUUID: String
 
-    public init(runID: RunID, progress: Payload? = nil, logIndex: LogIndex = 0, status: WorkflowStatus) {
+    public init(runID: RunID, progress: Payload? = nil, logIndex: LogIndex = 0, status: WorkflowStatus, runUUID: String = "") {
         self.runID = runID
         self.progress = progress
         self.logIndex = logIndex
         self.status = status
+        self.runUUID = runUUID
     }
 }
 
@@ -2675,10 +2753,12 @@ extension GetWorkflowProgressResponse: ProtobufMessage {
             runID: try FieldReader.run(raw.pointee.run_id, "raftoral.GetWorkflowProgressResponse.run_id"),
             progress: try FieldReader.message(raw.pointee.progress),
             logIndex: try FieldReader.identifier(raw.pointee.log_index, "raftoral.GetWorkflowProgressResponse.log_index"),
-            status: try FieldReader.code(raw.pointee.status.rawValue, "raftoral.GetWorkflowProgressResponse.status"))
+            status: try FieldReader.code(raw.pointee.status.rawValue, "raftoral.GetWorkflowProgressResponse.status"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.GetWorkflowProgressResponse.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if self.status.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.status.rawValue)) }
         if self.logIndex.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.logIndex.rawValue)) }
         if let value = self.progress { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -2694,12 +2774,15 @@ public struct QueryWorkflowRequest: WireMessage {
     public var name: String
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.name = name
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -2721,10 +2804,12 @@ extension QueryWorkflowRequest: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.QueryWorkflowRequest.workflow_id"),
             runID: try FieldReader.runIfAny(raw.pointee.run_id, "raftoral.QueryWorkflowRequest.run_id"),
             name: try FieldReader.text(raw.pointee.name, "raftoral.QueryWorkflowRequest.name"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.QueryWorkflowRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.QueryWorkflowRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.QueryWorkflowRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
         if !self.name.isEmpty { writer.text(3, self.name) }
         if let value = self.runID { writer.run(2, value) }
@@ -2776,14 +2861,17 @@ public struct UpdateWorkflowRequest: WireMessage {
     public var requestID: String
     /// Empty: default.
     public var namespace: String
+    /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
+    public var runUUID: String
 
-    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", input: Payload? = nil, requestID: String = "", namespace: String = "") {
+    public init(workflowID: String = "", runID: RunID? = nil, name: String = "", input: Payload? = nil, requestID: String = "", namespace: String = "", runUUID: String = "") {
         self.workflowID = workflowID
         self.runID = runID
         self.name = name
         self.input = input
         self.requestID = requestID
         self.namespace = namespace
+        self.runUUID = runUUID
     }
 }
 
@@ -2807,10 +2895,12 @@ extension UpdateWorkflowRequest: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "raftoral.UpdateWorkflowRequest.name"),
             input: try FieldReader.message(raw.pointee.input),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.UpdateWorkflowRequest.request_id"),
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.UpdateWorkflowRequest.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.UpdateWorkflowRequest.namespace"),
+            runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.UpdateWorkflowRequest.run_uuid"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(6, self.namespace) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }

@@ -3026,8 +3026,10 @@ public struct FunctionState: ComparedByEncoding {
     public var timeoutReason: String
     /// As long as the history has so many events, the function only waits.
     public var parkedEventCount: Int64
+    /// The idempotency keys of its steps follow from its UUID, not from its log index.
+    public var hasUniqueKeys: Bool
 
-    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0) {
+    public init(version: UInt32 = 0, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, epoch: Epoch = 0, stalled: String = "", trace: String = "", timeoutReason: String = "", parkedEventCount: Int64 = 0, hasUniqueKeys: Bool = false) {
         self.version = version
         self.owner = owner
         self.ownerIncarnation = ownerIncarnation
@@ -3036,6 +3038,7 @@ public struct FunctionState: ComparedByEncoding {
         self.trace = trace
         self.timeoutReason = timeoutReason
         self.parkedEventCount = parkedEventCount
+        self.hasUniqueKeys = hasUniqueKeys
     }
 }
 
@@ -3061,10 +3064,12 @@ extension FunctionState: ProtobufMessage {
             stalled: try FieldReader.text(raw.pointee.stalled, "raftoral.engine.FunctionState.stalled"),
             trace: try FieldReader.text(raw.pointee.trace, "raftoral.engine.FunctionState.trace"),
             timeoutReason: try FieldReader.text(raw.pointee.timeout_reason, "raftoral.engine.FunctionState.timeout_reason"),
-            parkedEventCount: raw.pointee.parked_event_count)
+            parkedEventCount: raw.pointee.parked_event_count,
+            hasUniqueKeys: raw.pointee.has_unique_keys != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.hasUniqueKeys { writer.varint(130, self.hasUniqueKeys ? 1 : 0) }
         if self.parkedEventCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.parkedEventCount)) }
         if !self.timeoutReason.isEmpty { writer.text(7, self.timeoutReason) }
         if !self.trace.isEmpty { writer.text(6, self.trace) }

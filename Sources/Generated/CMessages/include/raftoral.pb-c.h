@@ -622,10 +622,14 @@ struct  Raftoral__WorkflowStart
    * likewise
    */
   Raftoral__RunOptions *options;
+  /*
+   * random; makes the run's UUID differ from those of other clusters. From protocol level 8 on
+   */
+  uint64_t seed;
 };
 #define RAFTORAL__WORKFLOW_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_start__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0 }
 
 
 struct  Raftoral__WorkflowEnd
@@ -987,10 +991,14 @@ struct  Raftoral__StartWorkflowResponse
   ProtobufCMessage base;
   char *workflow_id;
   char *run_id;
+  /*
+   * the run's id in Temporal's API and the web UI
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__START_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_workflow_response__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1008,10 +1016,14 @@ struct  Raftoral__GetWorkflowResultRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__GET_WORKFLOW_RESULT_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_workflow_result_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1051,10 +1063,14 @@ struct  Raftoral__DescribeWorkflowRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__DESCRIBE_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1087,10 +1103,18 @@ struct  Raftoral__WorkflowSummary
    * with COMPLETED: the workflow has continued as new
    */
   protobuf_c_boolean is_continued;
+  /*
+   * the run's id in Temporal's API and the web UI
+   */
+  char *run_uuid;
+  /*
+   * of the workers that execute the run; empty for a Swift workflow
+   */
+  char *task_queue;
 };
 #define RAFTORAL__WORKFLOW_SUMMARY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_summary__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1118,10 +1142,14 @@ struct  Raftoral__CheckpointSummary
    * what the run waits for has not come
    */
   protobuf_c_boolean is_pending;
+  /*
+   * of a step: the description of its StepToken
+   */
+  char *idempotency_key;
 };
 #define RAFTORAL__CHECKPOINT_SUMMARY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__checkpoint_summary__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__DescribeWorkflowResponse__MemoEntry
@@ -1172,10 +1200,19 @@ struct  Raftoral__DescribeWorkflowResponse
   Raftoral__DescribeWorkflowResponse__MemoEntry **memo;
   size_t n_search_attributes;
   Raftoral__DescribeWorkflowResponse__SearchAttributesEntry **search_attributes;
+  /*
+   * after input, which is the first one
+   */
+  size_t n_further_arguments;
+  Raftoral__Payload **further_arguments;
+  /*
+   * of a Swift run that has not completed: that of the first position without a record
+   */
+  char *next_idempotency_key;
 };
 #define RAFTORAL__DESCRIBE_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__describe_workflow_response__descriptor) \
-    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL }
+    , NULL, NULL, NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1269,10 +1306,14 @@ struct  Raftoral__TerminateWorkflowRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__TERMINATE_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__terminate_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1286,10 +1327,14 @@ struct  Raftoral__TerminateWorkflowResponse
    * TERMINATED, or how the run had ended before
    */
   Raftoral__WorkflowStatus status;
+  /*
+   * the run's id in Temporal's API and the web UI
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__TERMINATE_WORKFLOW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__terminate_workflow_response__descriptor) \
-    , (char *)protobuf_c_empty_string, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED }
+    , (char *)protobuf_c_empty_string, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__DeleteWorkflowRequest
@@ -1304,10 +1349,14 @@ struct  Raftoral__DeleteWorkflowRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__DELETE_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__delete_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__DeleteWorkflowResponse
@@ -1426,10 +1475,14 @@ struct  Raftoral__SignalWorkflowRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__SIGNAL_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__signal_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__SignalWorkflowResponse
@@ -1457,10 +1510,14 @@ struct  Raftoral__CancelWorkflowRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__CANCEL_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__cancel_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__CancelWorkflowResponse
@@ -1491,10 +1548,14 @@ struct  Raftoral__GetWorkflowProgressRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__GET_WORKFLOW_PROGRESS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_workflow_progress_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1513,10 +1574,14 @@ struct  Raftoral__GetWorkflowProgressResponse
    */
   uint64_t log_index;
   Raftoral__WorkflowStatus status;
+  /*
+   * the run's id in Temporal's API and the web UI
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__GET_WORKFLOW_PROGRESS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_workflow_progress_response__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED }
+    , (char *)protobuf_c_empty_string, NULL, 0, RAFTORAL__WORKFLOW_STATUS__WORKFLOW_STATUS_UNSPECIFIED, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1535,10 +1600,14 @@ struct  Raftoral__QueryWorkflowRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__QUERY_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__query_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1578,10 +1647,14 @@ struct  Raftoral__UpdateWorkflowRequest
    * empty: default
    */
   char *namespace_;
+  /*
+   * names the run instead of run_id. Nodes up to 0.3.0 ignore it
+   */
+  char *run_uuid;
 };
 #define RAFTORAL__UPDATE_WORKFLOW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__update_workflow_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 /*

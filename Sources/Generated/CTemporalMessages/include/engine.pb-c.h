@@ -1761,10 +1761,14 @@ struct  Raftoral__Engine__FunctionState
    * as long as the history has so many events, the function only waits
    */
   int64_t parked_event_count;
+  /*
+   * the idempotency keys of its steps follow from its UUID, not from its log index
+   */
+  protobuf_c_boolean has_unique_keys;
 };
 #define RAFTORAL__ENGINE__FUNCTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__function_state__descriptor) \
-    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /*

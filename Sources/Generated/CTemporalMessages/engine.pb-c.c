@@ -874,6 +874,51 @@ void   raftoral__engine__batch_job__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__batch_selection__init
+                     (Raftoral__Engine__BatchSelection         *message)
+{
+  static const Raftoral__Engine__BatchSelection init_value = RAFTORAL__ENGINE__BATCH_SELECTION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__batch_selection__get_packed_size
+                     (const Raftoral__Engine__BatchSelection *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__batch_selection__pack
+                     (const Raftoral__Engine__BatchSelection *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__batch_selection__pack_to_buffer
+                     (const Raftoral__Engine__BatchSelection *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__BatchSelection *
+       raftoral__engine__batch_selection__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__BatchSelection *)
+     protobuf_c_message_unpack (&raftoral__engine__batch_selection__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__batch_selection__free_unpacked
+                     (Raftoral__Engine__BatchSelection *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__batch_selection__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__start_batch__init
                      (Raftoral__Engine__StartBatch         *message)
 {
@@ -5658,7 +5703,7 @@ const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descripto
   (ProtobufCMessageInit) raftoral__engine__change_run_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[15] =
 {
   {
     "number",
@@ -5804,6 +5849,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "selection",
+    140,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, selection),
+    &raftoral__engine__batch_selection__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "part_count",
+    141,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, part_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wait",
+    142,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, wait),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   6,   /* field[6] = closed_milliseconds */
@@ -5812,17 +5893,21 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   3,   /* field[3] = fingerprint */
   1,   /* field[1] = namespace */
   0,   /* field[0] = number */
+  13,   /* field[13] = part_count */
   10,   /* field[10] = position */
   11,   /* field[11] = problem */
   2,   /* field[2] = request */
+  12,   /* field[12] = selection */
   5,   /* field[5] = started_milliseconds */
   4,   /* field[4] = state */
   7,   /* field[7] = total_count */
+  14,   /* field[14] = wait */
 };
-static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 140, 12 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
 {
@@ -5832,14 +5917,65 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
   "Raftoral__Engine__BatchJob",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchJob),
-  12,
+  15,
   raftoral__engine__batch_job__field_descriptors,
   raftoral__engine__batch_job__field_indices_by_name,
-  1,  raftoral__engine__batch_job__number_ranges,
+  2,  raftoral__engine__batch_job__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_job__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_selection__field_descriptors[2] =
+{
+  {
+    "count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchSelection, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "differences",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchSelection, differences),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__batch_selection__field_indices_by_name[] = {
+  0,   /* field[0] = count */
+  1,   /* field[1] = differences */
+};
+static const ProtobufCIntRange raftoral__engine__batch_selection__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__batch_selection__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.BatchSelection",
+  "BatchSelection",
+  "Raftoral__Engine__BatchSelection",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__BatchSelection),
+  2,
+  raftoral__engine__batch_selection__field_descriptors,
+  raftoral__engine__batch_selection__field_indices_by_name,
+  1,  raftoral__engine__batch_selection__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__batch_selection__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[5] =
 {
   {
     "request",
@@ -5889,17 +6025,31 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "selection",
+    140,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartBatch, selection),
+    &raftoral__engine__batch_selection__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_batch__field_indices_by_name[] = {
   3,   /* field[3] = fingerprint */
   2,   /* field[2] = position */
   0,   /* field[0] = request */
+  4,   /* field[4] = selection */
   1,   /* field[1] = total_count */
 };
-static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 140, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
 {
@@ -5909,14 +6059,14 @@ const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
   "Raftoral__Engine__StartBatch",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartBatch),
-  4,
+  5,
   raftoral__engine__start_batch__field_descriptors,
   raftoral__engine__start_batch__field_indices_by_name,
-  1,  raftoral__engine__start_batch__number_ranges,
+  2,  raftoral__engine__start_batch__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_step__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_step__field_descriptors[10] =
 {
   {
     "job",
@@ -6002,20 +6152,60 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_step__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "newest_run_id",
+    140,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, newest_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_part",
+    141,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, is_part),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "part_count",
+    142,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchStep, part_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_step__field_indices_by_name[] = {
   2,   /* field[2] = commands */
   1,   /* field[1] = done_count */
   5,   /* field[5] = first_run_id */
+  8,   /* field[8] = is_part */
   0,   /* field[0] = job */
   6,   /* field[6] = may_wait */
+  7,   /* field[7] = newest_run_id */
+  9,   /* field[9] = part_count */
   3,   /* field[3] = position */
   4,   /* field[4] = problem */
 };
-static const ProtobufCIntRange raftoral__engine__batch_step__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_step__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 140, 7 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor =
 {
@@ -6025,10 +6215,10 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor =
   "Raftoral__Engine__BatchStep",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchStep),
-  7,
+  10,
   raftoral__engine__batch_step__field_descriptors,
   raftoral__engine__batch_step__field_indices_by_name,
-  1,  raftoral__engine__batch_step__number_ranges,
+  2,  raftoral__engine__batch_step__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_step__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

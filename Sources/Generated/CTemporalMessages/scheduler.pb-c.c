@@ -412,6 +412,51 @@ void   raftoral__engine__schedule_progress__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__schedule_progress__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__past_pause__init
+                     (Raftoral__Engine__PastPause         *message)
+{
+  static const Raftoral__Engine__PastPause init_value = RAFTORAL__ENGINE__PAST_PAUSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__past_pause__get_packed_size
+                     (const Raftoral__Engine__PastPause *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__past_pause__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__past_pause__pack
+                     (const Raftoral__Engine__PastPause *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__past_pause__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__past_pause__pack_to_buffer
+                     (const Raftoral__Engine__PastPause *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__past_pause__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__PastPause *
+       raftoral__engine__past_pause__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__PastPause *)
+     protobuf_c_message_unpack (&raftoral__engine__past_pause__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__past_pause__free_unpacked
+                     (Raftoral__Engine__PastPause *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__past_pause__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__buffered_action__init
                      (Raftoral__Engine__BufferedAction         *message)
 {
@@ -1208,7 +1253,7 @@ const ProtobufCMessageDescriptor raftoral__engine__schedule_definition__descript
   (ProtobufCMessageInit) raftoral__engine__schedule_definition__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field_descriptors[23] =
 {
   {
     "policies",
@@ -1438,10 +1483,60 @@ static const ProtobufCFieldDescriptor raftoral__engine__schedule_progress__field
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "paused_milliseconds",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleProgress, paused_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pauses",
+    21,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ScheduleProgress, n_pauses),
+    offsetof(Raftoral__Engine__ScheduleProgress, pauses),
+    &raftoral__engine__past_pause__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "blocked_count",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleProgress, blocked_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "blocked_milliseconds",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ScheduleProgress, blocked_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__schedule_progress__field_indices_by_name[] = {
   14,   /* field[14] = action_count */
   11,   /* field[11] = backfills */
+  21,   /* field[21] = blocked_count */
+  22,   /* field[22] = blocked_milliseconds */
   10,   /* field[10] = buffer */
   4,   /* field[4] = created_milliseconds */
   6,   /* field[6] = cursor_seconds */
@@ -1450,6 +1545,8 @@ static const unsigned raftoral__engine__schedule_progress__field_indices_by_name
   15,   /* field[15] = missed_count */
   8,   /* field[8] = next_milliseconds */
   7,   /* field[7] = next_seconds */
+  19,   /* field[19] = paused_milliseconds */
+  20,   /* field[20] = pauses */
   0,   /* field[0] = policies */
   13,   /* field[13] = recent */
   18,   /* field[18] = request_hashes */
@@ -1463,7 +1560,7 @@ static const unsigned raftoral__engine__schedule_progress__field_indices_by_name
 static const ProtobufCIntRange raftoral__engine__schedule_progress__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 19 }
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor =
 {
@@ -1473,14 +1570,65 @@ const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor
   "Raftoral__Engine__ScheduleProgress",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ScheduleProgress),
-  19,
+  23,
   raftoral__engine__schedule_progress__field_descriptors,
   raftoral__engine__schedule_progress__field_indices_by_name,
   1,  raftoral__engine__schedule_progress__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__schedule_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__buffered_action__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__past_pause__field_descriptors[2] =
+{
+  {
+    "after_seconds",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PastPause, after_seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "through_seconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PastPause, through_seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__past_pause__field_indices_by_name[] = {
+  0,   /* field[0] = after_seconds */
+  1,   /* field[1] = through_seconds */
+};
+static const ProtobufCIntRange raftoral__engine__past_pause__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__past_pause__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.PastPause",
+  "PastPause",
+  "Raftoral__Engine__PastPause",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__PastPause),
+  2,
+  raftoral__engine__past_pause__field_descriptors,
+  raftoral__engine__past_pause__field_indices_by_name,
+  1,  raftoral__engine__past_pause__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__past_pause__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__buffered_action__field_descriptors[8] =
 {
   {
     "nominal_seconds",
@@ -1530,17 +1678,69 @@ static const ProtobufCFieldDescriptor raftoral__engine__buffered_action__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "follows_policy",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BufferedAction, follows_policy),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_trigger",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BufferedAction, is_trigger),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "suffix",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BufferedAction, suffix),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_restored",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BufferedAction, is_restored),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__buffered_action__field_indices_by_name[] = {
   1,   /* field[1] = due_milliseconds */
+  4,   /* field[4] = follows_policy */
   3,   /* field[3] = is_manual */
+  7,   /* field[7] = is_restored */
+  5,   /* field[5] = is_trigger */
   0,   /* field[0] = nominal_seconds */
   2,   /* field[2] = overlap */
+  6,   /* field[6] = suffix */
 };
 static const ProtobufCIntRange raftoral__engine__buffered_action__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__buffered_action__descriptor =
 {
@@ -1550,14 +1750,14 @@ const ProtobufCMessageDescriptor raftoral__engine__buffered_action__descriptor =
   "Raftoral__Engine__BufferedAction",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BufferedAction),
-  4,
+  8,
   raftoral__engine__buffered_action__field_descriptors,
   raftoral__engine__buffered_action__field_indices_by_name,
   1,  raftoral__engine__buffered_action__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__buffered_action__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_backfill__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_backfill__field_descriptors[5] =
 {
   {
     "cursor_seconds",
@@ -1595,16 +1795,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_backfill__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "follows_policy",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingBackfill, follows_policy),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_restored",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingBackfill, is_restored),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_backfill__field_indices_by_name[] = {
   0,   /* field[0] = cursor_seconds */
   1,   /* field[1] = end_seconds */
+  3,   /* field[3] = follows_policy */
+  4,   /* field[4] = is_restored */
   2,   /* field[2] = overlap */
 };
 static const ProtobufCIntRange raftoral__engine__pending_backfill__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_backfill__descriptor =
 {
@@ -1614,7 +1840,7 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_backfill__descriptor 
   "Raftoral__Engine__PendingBackfill",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingBackfill),
-  3,
+  5,
   raftoral__engine__pending_backfill__field_descriptors,
   raftoral__engine__pending_backfill__field_indices_by_name,
   1,  raftoral__engine__pending_backfill__number_ranges,

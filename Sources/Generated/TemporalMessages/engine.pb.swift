@@ -1133,8 +1133,15 @@ public struct BatchJob: ComparedByEncoding {
     public var position: ListPosition?
     /// Why it has ended early, or why it has last failed on a run.
     public var problem: String
+    /// From protocol level 8 on.
+    /// with a filter; `position` is behind its last run.
+    public var selection: BatchSelection?
+    /// Of the steps that were only parts.
+    public var partCount: Int64
+    /// Why its next step has been put off.
+    public var wait: String
 
-    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "") {
+    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "") {
         self.number = number
         self.namespace = namespace
         self.request = request
@@ -1147,6 +1154,9 @@ public struct BatchJob: ComparedByEncoding {
         self.failedCount = failedCount
         self.position = position
         self.problem = problem
+        self.selection = selection
+        self.partCount = partCount
+        self.wait = wait
     }
 }
 
@@ -1176,10 +1186,16 @@ extension BatchJob: ProtobufMessage {
             completedCount: raw.pointee.completed_count,
             failedCount: raw.pointee.failed_count,
             position: try FieldReader.message(raw.pointee.position),
-            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchJob.problem"))
+            problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchJob.problem"),
+            selection: try FieldReader.message(raw.pointee.selection),
+            partCount: raw.pointee.part_count,
+            wait: try FieldReader.text(raw.pointee.wait, "raftoral.engine.BatchJob.wait"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.wait.isEmpty { writer.text(142, self.wait) }
+        if self.partCount != 0 { writer.varint(141, UInt64(truncatingIfNeeded: self.partCount)) }
+        if let value = self.selection { do { let mark = writer.count; value.write(to: &writer); writer.header(140, since: mark) } }
         if !self.problem.isEmpty { writer.text(12, self.problem) }
         if let value = self.position { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
         if self.failedCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.failedCount)) }
@@ -1195,6 +1211,43 @@ extension BatchJob: ProtobufMessage {
     }
 }
 
+/// The first runs that matched the filter of a job at its start, in the order of lists.
+public struct BatchSelection: ComparedByEncoding {
+    public var count: Int64
+    /// Of each run's log index from the one before, as zigzag varints.
+    public var differences: [UInt8]
+
+    public init(count: Int64 = 0, differences: [UInt8] = []) {
+        self.count = count
+        self.differences = differences
+    }
+}
+
+extension BatchSelection: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__BatchSelection
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__batch_selection__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.BatchSelection" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__batch_selection__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            count: raw.pointee.count,
+            differences: FieldReader.bytes(raw.pointee.differences))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.differences.isEmpty { writer.bytes(2, self.differences) }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
+    }
+}
+
 extension ExecutionCommand {
     public struct StartBatch: Equatable, Sendable {
         public var request: Temporal.StartBatchOperationRequest
@@ -1203,12 +1256,15 @@ extension ExecutionCommand {
         public var position: ListPosition?
         /// Of the request.
         public var fingerprint: UInt64
+        /// From protocol level 8 on.
+        public var selection: BatchSelection?
 
-        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0) {
+        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil) {
             self.request = request
             self.totalCount = totalCount
             self.position = position
             self.fingerprint = fingerprint
+            self.selection = selection
         }
     }
 }
@@ -1222,10 +1278,12 @@ extension ExecutionCommand.StartBatch: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request),
             totalCount: raw.pointee.total_count,
             position: try FieldReader.message(raw.pointee.position),
-            fingerprint: raw.pointee.fingerprint)
+            fingerprint: raw.pointee.fingerprint,
+            selection: try FieldReader.message(raw.pointee.selection))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.selection { do { let mark = writer.count; value.write(to: &writer); writer.header(140, since: mark) } }
         if self.fingerprint != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.fingerprint)) }
         if let value = self.position { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if self.totalCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.totalCount)) }
@@ -1248,8 +1306,15 @@ extension ExecutionCommand {
         public var firstRunID: String
         /// A run that cannot take the commands just now makes the job try again.
         public var mayWait: Bool
+        /// From protocol level 8 on.
+        /// not empty: the step was made while this was the newest run, and is outdated otherwise.
+        public var newestRunID: String
+        /// A further step for the same workflow follows, so this one is not counted.
+        public var isPart: Bool
+        /// Of the steps before it that were parts.
+        public var partCount: Int64
 
-        public init(job: LogIndex = 0, doneCount: Int64 = 0, commands: [[UInt8]] = [], position: ListPosition? = nil, problem: String = "", firstRunID: String = "", mayWait: Bool = false) {
+        public init(job: LogIndex = 0, doneCount: Int64 = 0, commands: [[UInt8]] = [], position: ListPosition? = nil, problem: String = "", firstRunID: String = "", mayWait: Bool = false, newestRunID: String = "", isPart: Bool = false, partCount: Int64 = 0) {
             self.job = job
             self.doneCount = doneCount
             self.commands = commands
@@ -1257,6 +1322,9 @@ extension ExecutionCommand {
             self.problem = problem
             self.firstRunID = firstRunID
             self.mayWait = mayWait
+            self.newestRunID = newestRunID
+            self.isPart = isPart
+            self.partCount = partCount
         }
     }
 }
@@ -1273,10 +1341,16 @@ extension ExecutionCommand.BatchStep: ProtobufMapped {
             position: try FieldReader.message(raw.pointee.position),
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchStep.problem"),
             firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.BatchStep.first_run_id"),
-            mayWait: raw.pointee.may_wait != 0)
+            mayWait: raw.pointee.may_wait != 0,
+            newestRunID: try FieldReader.text(raw.pointee.newest_run_id, "raftoral.engine.BatchStep.newest_run_id"),
+            isPart: raw.pointee.is_part != 0,
+            partCount: raw.pointee.part_count)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.partCount != 0 { writer.varint(142, UInt64(truncatingIfNeeded: self.partCount)) }
+        if self.isPart { writer.varint(141, self.isPart ? 1 : 0) }
+        if !self.newestRunID.isEmpty { writer.text(140, self.newestRunID) }
         if self.mayWait { writer.varint(7, self.mayWait ? 1 : 0) }
         if !self.firstRunID.isEmpty { writer.text(6, self.firstRunID) }
         if !self.problem.isEmpty { writer.text(5, self.problem) }

@@ -348,8 +348,17 @@ public struct ScheduleProgress: ComparedByEncoding {
     public var droppedCount: Int64
     /// Of the request that created it, and of the last ones that changed it.
     public var requestHashes: [UInt64]
+    /// From protocol level 8 on.
+    /// when the present pause began; 0: no time before it is left.
+    public var pausedMilliseconds: Int64
+    /// That the cursor has not passed yet, in order.
+    public var pauses: [PastPause]
+    /// Of the times that have come since a run last started or ended.
+    public var blockedCount: Int64
+    /// When the first of them came.
+    public var blockedMilliseconds: Int64
 
-    public init(policies: Temporal.SchedulePolicies, state: Temporal.ScheduleState, zone: String = "", revision: UInt64 = 0, createdMilliseconds: Int64 = 0, updatedMilliseconds: Int64 = 0, cursorSeconds: Int64 = 0, nextSeconds: Int64 = 0, nextMilliseconds: Int64 = 0, dueMilliseconds: Int64 = 0, buffer: [BufferedAction] = [], backfills: [PendingBackfill] = [], running: ScheduledRun? = nil, recent: [Temporal.ScheduleActionResult] = [], actionCount: Int64 = 0, missedCount: Int64 = 0, skippedCount: Int64 = 0, droppedCount: Int64 = 0, requestHashes: [UInt64] = []) {
+    public init(policies: Temporal.SchedulePolicies, state: Temporal.ScheduleState, zone: String = "", revision: UInt64 = 0, createdMilliseconds: Int64 = 0, updatedMilliseconds: Int64 = 0, cursorSeconds: Int64 = 0, nextSeconds: Int64 = 0, nextMilliseconds: Int64 = 0, dueMilliseconds: Int64 = 0, buffer: [BufferedAction] = [], backfills: [PendingBackfill] = [], running: ScheduledRun? = nil, recent: [Temporal.ScheduleActionResult] = [], actionCount: Int64 = 0, missedCount: Int64 = 0, skippedCount: Int64 = 0, droppedCount: Int64 = 0, requestHashes: [UInt64] = [], pausedMilliseconds: Int64 = 0, pauses: [PastPause] = [], blockedCount: Int64 = 0, blockedMilliseconds: Int64 = 0) {
         self.policies = policies
         self.state = state
         self.zone = zone
@@ -369,6 +378,10 @@ public struct ScheduleProgress: ComparedByEncoding {
         self.skippedCount = skippedCount
         self.droppedCount = droppedCount
         self.requestHashes = requestHashes
+        self.pausedMilliseconds = pausedMilliseconds
+        self.pauses = pauses
+        self.blockedCount = blockedCount
+        self.blockedMilliseconds = blockedMilliseconds
     }
 }
 
@@ -405,10 +418,18 @@ extension ScheduleProgress: ProtobufMessage {
             missedCount: raw.pointee.missed_count,
             skippedCount: raw.pointee.skipped_count,
             droppedCount: raw.pointee.dropped_count,
-            requestHashes: FieldReader.numbers(raw.pointee.n_request_hashes, raw.pointee.request_hashes))
+            requestHashes: FieldReader.numbers(raw.pointee.n_request_hashes, raw.pointee.request_hashes),
+            pausedMilliseconds: raw.pointee.paused_milliseconds,
+            pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ScheduleProgress.pauses") },
+            blockedCount: raw.pointee.blocked_count,
+            blockedMilliseconds: raw.pointee.blocked_milliseconds)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.blockedMilliseconds != 0 { writer.varint(23, UInt64(truncatingIfNeeded: self.blockedMilliseconds)) }
+        if self.blockedCount != 0 { writer.varint(22, UInt64(truncatingIfNeeded: self.blockedCount)) }
+        for element in self.pauses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(21, since: mark) } }
+        if self.pausedMilliseconds != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.pausedMilliseconds)) }
         if !self.requestHashes.isEmpty { let mark = writer.count; for element in self.requestHashes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(19, since: mark) }
         if self.droppedCount != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.droppedCount)) }
         if self.skippedCount != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.skippedCount)) }
@@ -431,6 +452,42 @@ extension ScheduleProgress: ProtobufMessage {
     }
 }
 
+/// The nominal times in it are left out.
+public struct PastPause: ComparedByEncoding {
+    public var afterSeconds: Int64
+    public var throughSeconds: Int64
+
+    public init(afterSeconds: Int64 = 0, throughSeconds: Int64 = 0) {
+        self.afterSeconds = afterSeconds
+        self.throughSeconds = throughSeconds
+    }
+}
+
+extension PastPause: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__PastPause
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__past_pause__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.PastPause" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__past_pause__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            afterSeconds: raw.pointee.after_seconds,
+            throughSeconds: raw.pointee.through_seconds)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.throughSeconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.throughSeconds)) }
+        if self.afterSeconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.afterSeconds)) }
+    }
+}
+
 public struct BufferedAction: ComparedByEncoding {
     public var nominalSeconds: Int64
     /// With its jitter.
@@ -438,12 +495,24 @@ public struct BufferedAction: ComparedByEncoding {
     public var overlap: Temporal.ScheduleOverlapPolicy
     /// Of a trigger or a backfill.
     public var isManual: Bool
+    /// From protocol level 8 on.
+    /// it is manual, and has no overlap policy of its own.
+    public var followsPolicy: Bool
+    public var isTrigger: Bool
+    /// Not 0: it ends the workflow id, because the usual id is taken.
+    public var suffix: Int64
+    /// It is from a backup, and waits for the end of the pause.
+    public var isRestored: Bool
 
-    public init(nominalSeconds: Int64 = 0, dueMilliseconds: Int64 = 0, overlap: Temporal.ScheduleOverlapPolicy = .unspecified, isManual: Bool = false) {
+    public init(nominalSeconds: Int64 = 0, dueMilliseconds: Int64 = 0, overlap: Temporal.ScheduleOverlapPolicy = .unspecified, isManual: Bool = false, followsPolicy: Bool = false, isTrigger: Bool = false, suffix: Int64 = 0, isRestored: Bool = false) {
         self.nominalSeconds = nominalSeconds
         self.dueMilliseconds = dueMilliseconds
         self.overlap = overlap
         self.isManual = isManual
+        self.followsPolicy = followsPolicy
+        self.isTrigger = isTrigger
+        self.suffix = suffix
+        self.isRestored = isRestored
     }
 }
 
@@ -465,10 +534,18 @@ extension BufferedAction: ProtobufMessage {
             nominalSeconds: raw.pointee.nominal_seconds,
             dueMilliseconds: raw.pointee.due_milliseconds,
             overlap: Temporal.ScheduleOverlapPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.overlap.rawValue)),
-            isManual: raw.pointee.is_manual != 0)
+            isManual: raw.pointee.is_manual != 0,
+            followsPolicy: raw.pointee.follows_policy != 0,
+            isTrigger: raw.pointee.is_trigger != 0,
+            suffix: raw.pointee.suffix,
+            isRestored: raw.pointee.is_restored != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.isRestored { writer.varint(8, self.isRestored ? 1 : 0) }
+        if self.suffix != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.suffix)) }
+        if self.isTrigger { writer.varint(6, self.isTrigger ? 1 : 0) }
+        if self.followsPolicy { writer.varint(5, self.followsPolicy ? 1 : 0) }
         if self.isManual { writer.varint(4, self.isManual ? 1 : 0) }
         if self.overlap.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.overlap.rawValue)) }
         if self.dueMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
@@ -480,11 +557,16 @@ public struct PendingBackfill: ComparedByEncoding {
     public var cursorSeconds: Int64
     public var endSeconds: Int64
     public var overlap: Temporal.ScheduleOverlapPolicy
+    /// From protocol level 8 on, as in BufferedAction.
+    public var followsPolicy: Bool
+    public var isRestored: Bool
 
-    public init(cursorSeconds: Int64 = 0, endSeconds: Int64 = 0, overlap: Temporal.ScheduleOverlapPolicy = .unspecified) {
+    public init(cursorSeconds: Int64 = 0, endSeconds: Int64 = 0, overlap: Temporal.ScheduleOverlapPolicy = .unspecified, followsPolicy: Bool = false, isRestored: Bool = false) {
         self.cursorSeconds = cursorSeconds
         self.endSeconds = endSeconds
         self.overlap = overlap
+        self.followsPolicy = followsPolicy
+        self.isRestored = isRestored
     }
 }
 
@@ -505,10 +587,14 @@ extension PendingBackfill: ProtobufMessage {
         self.init(
             cursorSeconds: raw.pointee.cursor_seconds,
             endSeconds: raw.pointee.end_seconds,
-            overlap: Temporal.ScheduleOverlapPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.overlap.rawValue)))
+            overlap: Temporal.ScheduleOverlapPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.overlap.rawValue)),
+            followsPolicy: raw.pointee.follows_policy != 0,
+            isRestored: raw.pointee.is_restored != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.isRestored { writer.varint(5, self.isRestored ? 1 : 0) }
+        if self.followsPolicy { writer.varint(4, self.followsPolicy ? 1 : 0) }
         if self.overlap.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.overlap.rawValue)) }
         if self.endSeconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.endSeconds)) }
         if self.cursorSeconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.cursorSeconds)) }

@@ -49,6 +49,7 @@ typedef struct Raftoral__Engine__ChangeDeployment Raftoral__Engine__ChangeDeploy
 typedef struct Raftoral__Engine__JoinVersion Raftoral__Engine__JoinVersion;
 typedef struct Raftoral__Engine__ChangeRunOptions Raftoral__Engine__ChangeRunOptions;
 typedef struct Raftoral__Engine__BatchJob Raftoral__Engine__BatchJob;
+typedef struct Raftoral__Engine__BatchSelection Raftoral__Engine__BatchSelection;
 typedef struct Raftoral__Engine__StartBatch Raftoral__Engine__StartBatch;
 typedef struct Raftoral__Engine__BatchStep Raftoral__Engine__BatchStep;
 typedef struct Raftoral__Engine__EndBatch Raftoral__Engine__EndBatch;
@@ -836,10 +837,42 @@ struct  Raftoral__Engine__BatchJob
    * why it has ended early, or why it has last failed on a run
    */
   char *problem;
+  /*
+   * From protocol level 8 on.
+   */
+  /*
+   * with a filter; `position` is behind its last run
+   */
+  Raftoral__Engine__BatchSelection *selection;
+  /*
+   * of the steps that were only parts
+   */
+  int64_t part_count;
+  /*
+   * why its next step has been put off
+   */
+  char *wait;
 };
 #define RAFTORAL__ENGINE__BATCH_JOB__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_job__descriptor) \
-    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string }
+    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string }
+
+
+/*
+ * The first runs that matched the filter of a job at its start, in the order of lists.
+ */
+struct  Raftoral__Engine__BatchSelection
+{
+  ProtobufCMessage base;
+  int64_t count;
+  /*
+   * of each run's log index from the one before, as zigzag varints
+   */
+  ProtobufCBinaryData differences;
+};
+#define RAFTORAL__ENGINE__BATCH_SELECTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_selection__descriptor) \
+    , 0, {0,NULL} }
 
 
 struct  Raftoral__Engine__StartBatch
@@ -855,10 +888,14 @@ struct  Raftoral__Engine__StartBatch
    * of the request
    */
   uint64_t fingerprint;
+  /*
+   * from protocol level 8 on
+   */
+  Raftoral__Engine__BatchSelection *selection;
 };
 #define RAFTORAL__ENGINE__START_BATCH__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_batch__descriptor) \
-    , NULL, 0, NULL, 0 }
+    , NULL, 0, NULL, 0, NULL }
 
 
 /*
@@ -890,10 +927,25 @@ struct  Raftoral__Engine__BatchStep
    * a run that cannot take the commands just now makes the job try again
    */
   protobuf_c_boolean may_wait;
+  /*
+   * From protocol level 8 on.
+   */
+  /*
+   * not empty: the step was made while this was the newest run, and is outdated otherwise
+   */
+  char *newest_run_id;
+  /*
+   * a further step for the same workflow follows, so this one is not counted
+   */
+  protobuf_c_boolean is_part;
+  /*
+   * of the steps before it that were parts
+   */
+  int64_t part_count;
 };
 #define RAFTORAL__ENGINE__BATCH_STEP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_step__descriptor) \
-    , 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__Engine__EndBatch
@@ -2419,6 +2471,25 @@ Raftoral__Engine__BatchJob *
 void   raftoral__engine__batch_job__free_unpacked
                      (Raftoral__Engine__BatchJob *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__BatchSelection methods */
+void   raftoral__engine__batch_selection__init
+                     (Raftoral__Engine__BatchSelection         *message);
+size_t raftoral__engine__batch_selection__get_packed_size
+                     (const Raftoral__Engine__BatchSelection   *message);
+size_t raftoral__engine__batch_selection__pack
+                     (const Raftoral__Engine__BatchSelection   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__batch_selection__pack_to_buffer
+                     (const Raftoral__Engine__BatchSelection   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__BatchSelection *
+       raftoral__engine__batch_selection__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__batch_selection__free_unpacked
+                     (Raftoral__Engine__BatchSelection *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__StartBatch methods */
 void   raftoral__engine__start_batch__init
                      (Raftoral__Engine__StartBatch         *message);
@@ -3516,6 +3587,9 @@ typedef void (*Raftoral__Engine__ChangeRunOptions_Closure)
 typedef void (*Raftoral__Engine__BatchJob_Closure)
                  (const Raftoral__Engine__BatchJob *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__BatchSelection_Closure)
+                 (const Raftoral__Engine__BatchSelection *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__StartBatch_Closure)
                  (const Raftoral__Engine__StartBatch *message,
                   void *closure_data);
@@ -3713,6 +3787,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__change_deployment__des
 extern const ProtobufCMessageDescriptor raftoral__engine__join_version__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__batch_selection__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor;

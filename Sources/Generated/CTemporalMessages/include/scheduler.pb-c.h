@@ -28,6 +28,7 @@ typedef struct Raftoral__Engine__SetTimeZone Raftoral__Engine__SetTimeZone;
 typedef struct Raftoral__Engine__TimeZoneRules Raftoral__Engine__TimeZoneRules;
 typedef struct Raftoral__Engine__ScheduleDefinition Raftoral__Engine__ScheduleDefinition;
 typedef struct Raftoral__Engine__ScheduleProgress Raftoral__Engine__ScheduleProgress;
+typedef struct Raftoral__Engine__PastPause Raftoral__Engine__PastPause;
 typedef struct Raftoral__Engine__BufferedAction Raftoral__Engine__BufferedAction;
 typedef struct Raftoral__Engine__PendingBackfill Raftoral__Engine__PendingBackfill;
 typedef struct Raftoral__Engine__ScheduledRun Raftoral__Engine__ScheduledRun;
@@ -231,10 +232,44 @@ struct  Raftoral__Engine__ScheduleProgress
    */
   size_t n_request_hashes;
   uint64_t *request_hashes;
+  /*
+   * From protocol level 8 on.
+   */
+  /*
+   * when the present pause began; 0: no time before it is left
+   */
+  int64_t paused_milliseconds;
+  /*
+   * that the cursor has not passed yet, in order
+   */
+  size_t n_pauses;
+  Raftoral__Engine__PastPause **pauses;
+  /*
+   * of the times that have come since a run last started or ended
+   */
+  int64_t blocked_count;
+  /*
+   * when the first of them came
+   */
+  int64_t blocked_milliseconds;
 };
 #define RAFTORAL__ENGINE__SCHEDULE_PROGRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__schedule_progress__descriptor) \
-    , NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL }
+    , NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, 0,NULL, 0, 0, 0, 0, 0,NULL, 0, 0,NULL, 0, 0 }
+
+
+/*
+ * The nominal times in it are left out.
+ */
+struct  Raftoral__Engine__PastPause
+{
+  ProtobufCMessage base;
+  int64_t after_seconds;
+  int64_t through_seconds;
+};
+#define RAFTORAL__ENGINE__PAST_PAUSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__past_pause__descriptor) \
+    , 0, 0 }
 
 
 struct  Raftoral__Engine__BufferedAction
@@ -250,10 +285,26 @@ struct  Raftoral__Engine__BufferedAction
    * of a trigger or a backfill
    */
   protobuf_c_boolean is_manual;
+  /*
+   * From protocol level 8 on.
+   */
+  /*
+   * it is manual, and has no overlap policy of its own
+   */
+  protobuf_c_boolean follows_policy;
+  protobuf_c_boolean is_trigger;
+  /*
+   * not 0: it ends the workflow id, because the usual id is taken
+   */
+  int64_t suffix;
+  /*
+   * it is from a backup, and waits for the end of the pause
+   */
+  protobuf_c_boolean is_restored;
 };
 #define RAFTORAL__ENGINE__BUFFERED_ACTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__buffered_action__descriptor) \
-    , 0, 0, TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_UNSPECIFIED, 0 }
+    , 0, 0, TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_UNSPECIFIED, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__PendingBackfill
@@ -262,10 +313,15 @@ struct  Raftoral__Engine__PendingBackfill
   int64_t cursor_seconds;
   int64_t end_seconds;
   Temporal__Api__Enums__V1__ScheduleOverlapPolicy overlap;
+  /*
+   * From protocol level 8 on, as in BufferedAction.
+   */
+  protobuf_c_boolean follows_policy;
+  protobuf_c_boolean is_restored;
 };
 #define RAFTORAL__ENGINE__PENDING_BACKFILL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_backfill__descriptor) \
-    , 0, 0, TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_UNSPECIFIED }
+    , 0, 0, TEMPORAL__API__ENUMS__V1__SCHEDULE_OVERLAP_POLICY__SCHEDULE_OVERLAP_POLICY_UNSPECIFIED, 0, 0 }
 
 
 struct  Raftoral__Engine__ScheduledRun
@@ -471,6 +527,25 @@ Raftoral__Engine__ScheduleProgress *
 void   raftoral__engine__schedule_progress__free_unpacked
                      (Raftoral__Engine__ScheduleProgress *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__PastPause methods */
+void   raftoral__engine__past_pause__init
+                     (Raftoral__Engine__PastPause         *message);
+size_t raftoral__engine__past_pause__get_packed_size
+                     (const Raftoral__Engine__PastPause   *message);
+size_t raftoral__engine__past_pause__pack
+                     (const Raftoral__Engine__PastPause   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__past_pause__pack_to_buffer
+                     (const Raftoral__Engine__PastPause   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__PastPause *
+       raftoral__engine__past_pause__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__past_pause__free_unpacked
+                     (Raftoral__Engine__PastPause *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BufferedAction methods */
 void   raftoral__engine__buffered_action__init
                      (Raftoral__Engine__BufferedAction         *message);
@@ -576,6 +651,9 @@ typedef void (*Raftoral__Engine__ScheduleDefinition_Closure)
 typedef void (*Raftoral__Engine__ScheduleProgress_Closure)
                  (const Raftoral__Engine__ScheduleProgress *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__PastPause_Closure)
+                 (const Raftoral__Engine__PastPause *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__BufferedAction_Closure)
                  (const Raftoral__Engine__BufferedAction *message,
                   void *closure_data);
@@ -603,6 +681,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__set_time_zone__descrip
 extern const ProtobufCMessageDescriptor raftoral__engine__time_zone_rules__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__schedule_definition__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__schedule_progress__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__past_pause__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__buffered_action__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_backfill__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__scheduled_run__descriptor;

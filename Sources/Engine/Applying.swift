@@ -205,6 +205,10 @@ extension ExecutionMachine {
             let readStore = rules.readsStore
             rules = Rules(level: max(rules.level, raise.level))
             if rules.readsStore, !readStore { rememberAllRuns() }
+            if rules.fillsAllFields, !raise.clusterID.isEmpty {
+                namespaces.standard.record.id = raise.clusterID
+                namespaces.changed.insert(namespaces.standard.number)
+            }
             return .done
         case .announceQuery(let query):
             return update(try task(query.run), &change) { $0.announce(query, &$1) }

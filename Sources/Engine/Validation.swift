@@ -117,7 +117,7 @@ public enum Validation {
             case .scheduleActivityTaskCommandAttributes(let asked):
                 (
                     .badScheduleActivityAttributes,
-                    priority(asked.priority) ?? event(metadata + asked.input.count + asked.header.count)
+                    priority(asked.priority ?? []) ?? event(metadata + asked.input.count + asked.header.count)
                 )
             case .startChildWorkflowExecutionCommandAttributes(let child):
                 (

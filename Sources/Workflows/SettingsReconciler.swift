@@ -14,6 +14,12 @@ final class SettingsReconciler: GroupService {
         self.machine = machine
     }
 
+    /// Events have it as the id of the namespace `default`. A restored cluster has a new one.
+    private var lacksClusterID: Bool {
+        let (engine, id) = (machine.engine, group.node.clusterID)
+        return engine.rules.fillsAllFields && !id.isEmpty && engine.namespaces.standard.record.id != id
+    }
+
     func reconcile(now: Nanoseconds) {
         let (node, engine, level) = (group.node, machine.engine, group.protocolLevel)
         guard group.isLeader, node.phase == .running, !isInFlight, level >= Version.engineLevel else { return }
@@ -23,9 +29,10 @@ final class SettingsReconciler: GroupService {
             let settings = MachineSettings(node.limits.workflow, requestKey: key)
             isInFlight = true
             group.propose(.settings(.init(encoded: settings.encoded()))) { [self] _ in isInFlight = false }
-        } else if level >= Version.rulesLevel, engine.rules.level < level, engine.formerRuns == nil {
+        } else if level >= Version.rulesLevel, engine.rules.level < level || lacksClusterID, engine.formerRuns == nil {
             isInFlight = true
-            group.propose(.raiseLevel(.init(level: level))) { [self] _ in isInFlight = false }
+            group.propose(.raiseLevel(.init(level: level, clusterID: node.clusterID))) { [self] _ in isInFlight = false
+            }
         }
     }
 }

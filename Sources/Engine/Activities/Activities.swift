@@ -53,10 +53,11 @@ extension Execution {
                     scheduleToStartTimeout: activity.scheduleToStartTimeout,
                     startToCloseTimeout: activity.startToCloseTimeout, heartbeatTimeout: activity.heartbeatTimeout,
                     workflowTaskCompletedEventID: completedID, retryPolicy: activity.retryPolicy,
-                    useWorkflowBuildID: activity.useWorkflowBuildID, priority: activity.priority)),
+                    useWorkflowBuildID: activity.useWorkflowBuildID, priority: activity.priority ?? [])),
             change, userMetadata: metadata)
         activity.input = []
         activity.header = []
+        if !change.rules.fillsAllFields, activity.priority == [] { activity.priority = nil }
         // As with Temporal's server, only the event says that the queue is a normal one.
         if change.rules.recordsDetails { activity.taskQueue?.kind = .unspecified }
         activities.append(
@@ -415,7 +416,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
     /// Of what an open activity keeps of its command, as far as its size varies.
     var optionByteCount: Int {
         let names = activityID.utf8.count + (activityType?.name.utf8.count ?? 0) + (taskQueue?.name.utf8.count ?? 0)
-        return names + priority.count + (retryPolicy?.typeByteCount ?? 0)
+        return names + (priority?.count ?? 0) + (retryPolicy?.typeByteCount ?? 0)
     }
 
     /// With schedule-to-close, the missing ones become it and larger ones are cut to it; else they are the run's timeout.

@@ -140,6 +140,7 @@ extension Execution {
         if let reason = Validation.activity(attributes) { throw .invalid(reason) }
         attributes.fillTimeouts(runTimeout: self.request.workflowRunTimeout.milliseconds)
         attributes.retryPolicy = attributes.retryPolicy?.filled
+        if !change.rules.fillsAllFields, attributes.priority == [] { attributes.priority = nil }
         let addedByteCount = attributes.optionByteCount - Int(activities[place].optionByteCount)
         guard hasRoom(for: addedByteCount, change) else {
             throw .invalid("the open activities of the workflow would take more than \(Self.openByteCountMax) bytes")
@@ -158,9 +159,15 @@ extension Execution {
             change.effects.append(
                 .activityQueued(id.index, scheduledEventID: activities[place].scheduledEventID))
         }
-        var options = activities[place].options
+        return .options(answeredOptions(of: activities[place], change.rules))
+    }
+
+    func answeredOptions(of activity: PendingActivity, _ rules: Rules) -> Temporal.ActivityOptions {
+        var options = activity.options
         options.taskQueue?.kind = .normal
-        return .options(options)
+        // Only the command of a workflow tells an empty priority from none.
+        if options.priority == nil, kind == .activity || !rules.fillsAllFields { options.priority = [] }
+        return options
     }
 
     private func restoreOptions(_ place: Int) {
@@ -168,7 +175,10 @@ extension Execution {
             case .activityTaskScheduledEventAttributes(let scheduled)? =
                 history.event(activities[place].scheduledEventID)?.attributes
         else { return }
-        activities.modify(place) { $0.attributes = scheduled.command }
+        var original = scheduled.command
+        // The event does not tell an empty priority from none.
+        if original.priority == nil, activities[place].attributes.priority == [] { original.priority = [] }
+        activities.modify(place) { $0.attributes = original }
     }
 }
 
@@ -192,7 +202,7 @@ extension Temporal.ActivityTaskScheduledEventAttributes {
             activityID: activityID, activityType: activityType, taskQueue: taskQueue,
             scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout,
             startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, retryPolicy: retryPolicy,
-            priority: priority)
+            priority: priority.isEmpty ? nil : priority)
     }
 }
 
@@ -210,7 +220,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
             scheduleToStartTimeout = options.scheduleToStartTimeout
         case "start_to_close_timeout", "startToCloseTimeout": startToCloseTimeout = options.startToCloseTimeout
         case "heartbeat_timeout", "heartbeatTimeout": heartbeatTimeout = options.heartbeatTimeout
-        case "priority": priority = options.priority ?? []
+        case "priority": priority = options.priority
         case "retry_policy", "retryPolicy": policy = asked
         case "retry_policy.initial_interval", "retryPolicy.initialInterval":
             policy.initialInterval = asked.initialInterval

@@ -29,7 +29,7 @@ package struct TaskPriority: Hashable, Sendable {
 
 extension Execution {
     /// - Parameter own: of an activity. It inherits what it leaves open.
-    package func priority(_ own: [UInt8] = []) -> TaskPriority { TaskPriority(state.request.priority + own) }
+    package func priority(_ own: [UInt8]? = nil) -> TaskPriority { TaskPriority(state.request.priority + (own ?? [])) }
 
     func mayBeginEagerly(_ activity: PendingActivity) -> Bool {
         priority(activity.attributes.priority).mayBeEager

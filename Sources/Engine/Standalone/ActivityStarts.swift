@@ -68,7 +68,7 @@ extension Execution {
             activityID: activity.activityID, activityType: activity.activityType, taskQueue: activity.taskQueue,
             header: asked.header, input: asked.input, scheduleToCloseTimeout: activity.scheduleToCloseTimeout,
             scheduleToStartTimeout: activity.scheduleToStartTimeout, startToCloseTimeout: activity.startToCloseTimeout,
-            heartbeatTimeout: activity.heartbeatTimeout, retryPolicy: activity.retryPolicy, priority: activity.priority)
+            heartbeatTimeout: activity.heartbeatTimeout, retryPolicy: activity.retryPolicy, priority: asked.priority)
         let eventID = append(
             .activityTaskScheduledEventAttributes(event), change, userMetadata: asked.userMetadata, links: asked.links)
         // The timeouts count from the end of the start delay.
@@ -109,7 +109,7 @@ extension Temporal.StartActivityExecutionRequest {
             activityID: activityID, activityType: activityType, taskQueue: .init(name: taskQueue?.name ?? ""),
             scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout,
             startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, retryPolicy: retryPolicy,
-            priority: priority)
+            priority: priority.isEmpty ? nil : priority)
     }
 
     /// Whether the id of a run that ended so may be used again.

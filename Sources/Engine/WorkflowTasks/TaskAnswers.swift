@@ -115,7 +115,7 @@ extension Execution {
             scheduleToCloseTimeout: activity.attributes.scheduleToCloseTimeout,
             startToCloseTimeout: activity.attributes.startToCloseTimeout,
             heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,
-            priority: Temporal.Priority.merge(activity.attributes.priority, into: request.priority),
+            priority: Temporal.Priority.merge(activity.attributes.priority ?? [], into: request.priority),
             activityRunID: kind == .workflow ? "" : state.runID,
             propagatedNexusSerializationContext: kind == .workflow ? [] : standaloneActivity.nexusContext)
     }

@@ -86,7 +86,7 @@ extension Execution {
                 ? .init(milliseconds: max(0, activity.attemptMilliseconds - activity.endedMilliseconds)) : nil,
             lastAttemptCompleteTime: time(activity.endedMilliseconds),
             nextAttemptScheduleTime: isBetweenAttempts && !activity.isQueued ? time(activity.attemptMilliseconds) : nil,
-            priority: options.priority, stateTransitionCount: state.transitionCount,
+            priority: options.priority ?? [], stateTransitionCount: state.transitionCount,
             searchAttributes: listed.searchAttributes, canceledReason: own.cancellation?.reason ?? "",
             totalHeartbeatCount: own.heartbeatCount,
             startDelay: .init(limit: state.executionMilliseconds - state.startedMilliseconds),

@@ -437,7 +437,7 @@ const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution
   (ProtobufCMessageInit) temporal__api__activity__v1__activity_execution_outcome__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_execution_info__field_descriptors[35] =
+static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_execution_info__field_descriptors[36] =
 {
   {
     "activity_id",
@@ -728,6 +728,18 @@ static const ProtobufCFieldDescriptor temporal__api__activity__v1__activity_exec
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "last_deployment_version",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Activity__V1__ActivityExecutionInfo, last_deployment_version),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     26,
     PROTOBUF_C_LABEL_NONE,
@@ -864,46 +876,46 @@ static const unsigned temporal__api__activity__v1__activity_execution_info__fiel
   0,   /* field[0] = activity_id */
   2,   /* field[2] = activity_type */
   14,   /* field[14] = attempt */
-  29,   /* field[29] = canceled_reason */
+  30,   /* field[30] = canceled_reason */
   18,   /* field[18] = close_time */
   21,   /* field[21] = current_retry_interval */
   15,   /* field[15] = execution_duration */
-  33,   /* field[33] = execution_time */
+  34,   /* field[34] = execution_time */
   17,   /* field[17] = expiration_time */
-  27,   /* field[27] = header */
+  28,   /* field[28] = header */
   11,   /* field[11] = heartbeat_details */
   9,   /* field[9] = heartbeat_timeout */
   22,   /* field[22] = last_attempt_complete_time */
+  24,   /* field[24] = last_deployment_version */
   19,   /* field[19] = last_failure */
   12,   /* field[12] = last_heartbeat_time */
   13,   /* field[13] = last_started_time */
   20,   /* field[20] = last_worker_identity */
-  30,   /* field[30] = links */
+  31,   /* field[31] = links */
   23,   /* field[23] = next_attempt_schedule_time */
-  24,   /* field[24] = priority */
-  34,   /* field[34] = propagated_nexus_serialization_context */
+  25,   /* field[25] = priority */
+  35,   /* field[35] = propagated_nexus_serialization_context */
   10,   /* field[10] = retry_policy */
   1,   /* field[1] = run_id */
   4,   /* field[4] = run_state */
   16,   /* field[16] = schedule_time */
   6,   /* field[6] = schedule_to_close_timeout */
   7,   /* field[7] = schedule_to_start_timeout */
-  26,   /* field[26] = search_attributes */
-  32,   /* field[32] = start_delay */
+  27,   /* field[27] = search_attributes */
+  33,   /* field[33] = start_delay */
   8,   /* field[8] = start_to_close_timeout */
-  25,   /* field[25] = state_transition_count */
+  26,   /* field[26] = state_transition_count */
   3,   /* field[3] = status */
   5,   /* field[5] = task_queue */
-  31,   /* field[31] = total_heartbeat_count */
-  28,   /* field[28] = user_metadata */
+  32,   /* field[32] = total_heartbeat_count */
+  29,   /* field[29] = user_metadata */
 };
-static const ProtobufCIntRange temporal__api__activity__v1__activity_execution_info__number_ranges[4 + 1] =
+static const ProtobufCIntRange temporal__api__activity__v1__activity_execution_info__number_ranges[3 + 1] =
 {
   { 1, 0 },
-  { 26, 24 },
-  { 29, 26 },
-  { 37, 32 },
-  { 0, 35 }
+  { 29, 27 },
+  { 37, 33 },
+  { 0, 36 }
 };
 const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution_info__descriptor =
 {
@@ -913,10 +925,10 @@ const ProtobufCMessageDescriptor temporal__api__activity__v1__activity_execution
   "Temporal__Api__Activity__V1__ActivityExecutionInfo",
   "temporal.api.activity.v1",
   sizeof(Temporal__Api__Activity__V1__ActivityExecutionInfo),
-  35,
+  36,
   temporal__api__activity__v1__activity_execution_info__field_descriptors,
   temporal__api__activity__v1__activity_execution_info__field_indices_by_name,
-  4,  temporal__api__activity__v1__activity_execution_info__number_ranges,
+  3,  temporal__api__activity__v1__activity_execution_info__number_ranges,
   (ProtobufCMessageInit) temporal__api__activity__v1__activity_execution_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -1254,11 +1254,11 @@ static const ProtobufCFieldDescriptor temporal__api__command__v1__schedule_activ
     14,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes, _priority_case),
     offsetof(Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes, priority),
     NULL,
     NULL,
-    0,             /* flags */
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
 };

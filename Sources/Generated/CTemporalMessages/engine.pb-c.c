@@ -4650,7 +4650,7 @@ const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor =
   (ProtobufCMessageInit) raftoral__engine__former_run__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__raise_level__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raftoral__engine__raise_level__field_descriptors[2] =
 {
   {
     "level",
@@ -4664,14 +4664,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__raise_level__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "cluster_id",
+    160,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RaiseLevel, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__raise_level__field_indices_by_name[] = {
+  1,   /* field[1] = cluster_id */
   0,   /* field[0] = level */
 };
-static const ProtobufCIntRange raftoral__engine__raise_level__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__raise_level__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 160, 1 },
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor =
 {
@@ -4681,10 +4695,10 @@ const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor =
   "Raftoral__Engine__RaiseLevel",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RaiseLevel),
-  1,
+  2,
   raftoral__engine__raise_level__field_descriptors,
   raftoral__engine__raise_level__field_indices_by_name,
-  1,  raftoral__engine__raise_level__number_ranges,
+  2,  raftoral__engine__raise_level__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__raise_level__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8395,7 +8409,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[54] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[57] =
 {
   {
     "run_id",
@@ -9045,6 +9059,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_corrected_chain",
+    160,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, has_corrected_chain),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "external_payload_count",
+    161,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, external_payload_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "external_payload_byte_count",
+    162,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, external_payload_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -9064,9 +9114,12 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   29,   /* field[29] = event_count */
   28,   /* field[28] = execution_milliseconds */
   16,   /* field[16] = expires_milliseconds */
+  56,   /* field[56] = external_payload_byte_count */
+  55,   /* field[55] = external_payload_count */
   17,   /* field[17] = first_run_id */
   15,   /* field[15] = first_task_milliseconds */
   31,   /* field[31] = function */
+  54,   /* field[54] = has_corrected_chain */
   30,   /* field[30] = history_byte_count */
   33,   /* field[33] = inherited_signal_count */
   25,   /* field[25] = last_completion_result */
@@ -9102,7 +9155,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   48,   /* field[48] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[8 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[9 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -9112,7 +9165,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 80, 50 },
   { 95, 52 },
   { 110, 53 },
-  { 0, 54 }
+  { 160, 54 },
+  { 0, 57 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -9122,10 +9176,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  54,
+  57,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  8,  raftoral__engine__execution_state__number_ranges,
+  9,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -10150,7 +10204,7 @@ const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor =
   (ProtobufCMessageInit) raftoral__engine__workflow_update__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__field_descriptors[17] =
 {
   {
     "scheduled_event_id",
@@ -10320,12 +10374,51 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_workflow_task__f
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reasons_to_continue",
+    160,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_ENUM,
+    offsetof(Raftoral__Engine__PendingWorkflowTask, n_reasons_to_continue),
+    offsetof(Raftoral__Engine__PendingWorkflowTask, reasons_to_continue),
+    &temporal__api__enums__v1__suggest_continue_as_new_reason__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delivered_update_ids",
+    161,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__Engine__PendingWorkflowTask, n_delivered_update_ids),
+    offsetof(Raftoral__Engine__PendingWorkflowTask, delivered_update_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "extended_milliseconds",
+    162,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingWorkflowTask, extended_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
+  15,   /* field[15] = delivered_update_ids */
+  16,   /* field[16] = extended_milliseconds */
   10,   /* field[10] = history_byte_count */
   8,   /* field[8] = identity */
   4,   /* field[4] = original_scheduled_milliseconds */
+  14,   /* field[14] = reasons_to_continue */
   9,   /* field[9] = request_id */
   0,   /* field[0] = scheduled_event_id */
   3,   /* field[3] = scheduled_milliseconds */
@@ -10337,10 +10430,11 @@ static const unsigned raftoral__engine__pending_workflow_task__field_indices_by_
   13,   /* field[13] = token_check */
   1,   /* field[1] = transient */
 };
-static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_workflow_task__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 160, 14 },
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descriptor =
 {
@@ -10350,14 +10444,14 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descri
   "Raftoral__Engine__PendingWorkflowTask",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingWorkflowTask),
-  14,
+  17,
   raftoral__engine__pending_workflow_task__field_descriptors,
   raftoral__engine__pending_workflow_task__field_indices_by_name,
-  1,  raftoral__engine__pending_workflow_task__number_ranges,
+  2,  raftoral__engine__pending_workflow_task__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_workflow_task__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[22] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_descriptors[24] =
 {
   {
     "scheduled_event_id",
@@ -10623,6 +10717,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_activity__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    160,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingActivity, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "control_fingerprints",
+    161,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__PendingActivity, n_control_fingerprints),
+    offsetof(Raftoral__Engine__PendingActivity, control_fingerprints),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_activity__field_indices_by_name[] = {
   2,   /* field[2] = attempt */
@@ -10630,6 +10748,7 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   1,   /* field[1] = attributes */
   13,   /* field[13] = cancel_requested_event_id */
   17,   /* field[17] = clears_heartbeat */
+  23,   /* field[23] = control_fingerprints */
   14,   /* field[14] = ended_milliseconds */
   10,   /* field[10] = heartbeat_details */
   11,   /* field[11] = heartbeat_milliseconds */
@@ -10647,12 +10766,14 @@ static const unsigned raftoral__engine__pending_activity__field_indices_by_name[
   6,   /* field[6] = started_index */
   7,   /* field[7] = started_milliseconds */
   18,   /* field[18] = token_check */
+  22,   /* field[22] = version */
 };
-static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_activity__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 95, 21 },
-  { 0, 22 }
+  { 160, 22 },
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor =
 {
@@ -10662,10 +10783,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_activity__descriptor 
   "Raftoral__Engine__PendingActivity",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingActivity),
-  22,
+  24,
   raftoral__engine__pending_activity__field_descriptors,
   raftoral__engine__pending_activity__field_indices_by_name,
-  2,  raftoral__engine__pending_activity__number_ranges,
+  3,  raftoral__engine__pending_activity__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_activity__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -2071,3 +2071,35 @@ const ProtobufCEnumDescriptor temporal__api__enums__v1__nexus_operation_id_confl
   temporal__api__enums__v1__nexus_operation_id_conflict_policy__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
+static const ProtobufCEnumValue temporal__api__enums__v1__suggest_continue_as_new_reason__enum_values_by_number[4] =
+{
+  { "SUGGEST_CONTINUE_AS_NEW_REASON_UNSPECIFIED", "TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON__SUGGEST_CONTINUE_AS_NEW_REASON_UNSPECIFIED", 0 },
+  { "SUGGEST_CONTINUE_AS_NEW_REASON_HISTORY_SIZE_TOO_LARGE", "TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON__SUGGEST_CONTINUE_AS_NEW_REASON_HISTORY_SIZE_TOO_LARGE", 1 },
+  { "SUGGEST_CONTINUE_AS_NEW_REASON_TOO_MANY_HISTORY_EVENTS", "TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON__SUGGEST_CONTINUE_AS_NEW_REASON_TOO_MANY_HISTORY_EVENTS", 2 },
+  { "SUGGEST_CONTINUE_AS_NEW_REASON_TOO_MANY_UPDATES", "TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON__SUGGEST_CONTINUE_AS_NEW_REASON_TOO_MANY_UPDATES", 3 },
+};
+static const ProtobufCIntRange temporal__api__enums__v1__suggest_continue_as_new_reason__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex temporal__api__enums__v1__suggest_continue_as_new_reason__enum_values_by_name[4] =
+{
+  { "SUGGEST_CONTINUE_AS_NEW_REASON_HISTORY_SIZE_TOO_LARGE", 1 },
+  { "SUGGEST_CONTINUE_AS_NEW_REASON_TOO_MANY_HISTORY_EVENTS", 2 },
+  { "SUGGEST_CONTINUE_AS_NEW_REASON_TOO_MANY_UPDATES", 3 },
+  { "SUGGEST_CONTINUE_AS_NEW_REASON_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor temporal__api__enums__v1__suggest_continue_as_new_reason__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "temporal.api.enums.v1.SuggestContinueAsNewReason",
+  "SuggestContinueAsNewReason",
+  "Temporal__Api__Enums__V1__SuggestContinueAsNewReason",
+  "temporal.api.enums.v1",
+  4,
+  temporal__api__enums__v1__suggest_continue_as_new_reason__enum_values_by_number,
+  4,
+  temporal__api__enums__v1__suggest_continue_as_new_reason__enum_values_by_name,
+  1,
+  temporal__api__enums__v1__suggest_continue_as_new_reason__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};

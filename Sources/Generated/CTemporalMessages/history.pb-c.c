@@ -4370,7 +4370,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_task_sched
   (ProtobufCMessageInit) temporal__api__history__v1__workflow_task_scheduled_event_attributes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_started_event_attributes__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_started_event_attributes__field_descriptors[7] =
 {
   {
     "scheduled_event_id",
@@ -4433,6 +4433,18 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__workflow_task_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "suggest_continue_as_new_reasons",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_ENUM,
+    offsetof(Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes, n_suggest_continue_as_new_reasons),
+    offsetof(Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes, suggest_continue_as_new_reasons),
+    &temporal__api__enums__v1__suggest_continue_as_new_reason__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "target_worker_deployment_version_changed",
     9,
     PROTOBUF_C_LABEL_NONE,
@@ -4451,13 +4463,14 @@ static const unsigned temporal__api__history__v1__workflow_task_started_event_at
   2,   /* field[2] = request_id */
   0,   /* field[0] = scheduled_event_id */
   3,   /* field[3] = suggest_continue_as_new */
-  5,   /* field[5] = target_worker_deployment_version_changed */
+  5,   /* field[5] = suggest_continue_as_new_reasons */
+  6,   /* field[6] = target_worker_deployment_version_changed */
 };
 static const ProtobufCIntRange temporal__api__history__v1__workflow_task_started_event_attributes__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 9, 5 },
-  { 0, 6 }
+  { 8, 5 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_task_started_event_attributes__descriptor =
 {
@@ -4467,7 +4480,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__workflow_task_start
   "Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes),
-  6,
+  7,
   temporal__api__history__v1__workflow_task_started_event_attributes__field_descriptors,
   temporal__api__history__v1__workflow_task_started_event_attributes__field_indices_by_name,
   2,  temporal__api__history__v1__workflow_task_started_event_attributes__number_ranges,

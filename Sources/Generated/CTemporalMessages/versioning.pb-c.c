@@ -779,7 +779,7 @@ const ProtobufCMessageDescriptor raftoral__engine__version_queue__descriptor =
   (ProtobufCMessageInit) raftoral__engine__version_queue__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__run_versioning__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__engine__run_versioning__field_descriptors[15] =
 {
   {
     "behavior",
@@ -937,9 +937,34 @@ static const ProtobufCFieldDescriptor raftoral__engine__run_versioning__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "unversioned_deployment",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunVersioning, unversioned_deployment),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "busy_versions",
+    15,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__Engine__RunVersioning, n_busy_versions),
+    offsetof(Raftoral__Engine__RunVersioning, busy_versions),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__run_versioning__field_indices_by_name[] = {
   0,   /* field[0] = behavior */
+  14,   /* field[14] = busy_versions */
   11,   /* field[11] = declined_target */
   2,   /* field[2] = forced */
   8,   /* field[8] = has_completed_task */
@@ -950,13 +975,14 @@ static const unsigned raftoral__engine__run_versioning__field_indices_by_name[] 
   5,   /* field[5] = next_version */
   10,   /* field[10] = notified_target */
   3,   /* field[3] = task_version */
+  13,   /* field[13] = unversioned_deployment */
   12,   /* field[12] = used_versions */
   1,   /* field[1] = version */
 };
 static const ProtobufCIntRange raftoral__engine__run_versioning__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__run_versioning__descriptor =
 {
@@ -966,7 +992,7 @@ const ProtobufCMessageDescriptor raftoral__engine__run_versioning__descriptor =
   "Raftoral__Engine__RunVersioning",
   "raftoral.engine",
   sizeof(Raftoral__Engine__RunVersioning),
-  13,
+  15,
   raftoral__engine__run_versioning__field_descriptors,
   raftoral__engine__run_versioning__field_indices_by_name,
   1,  raftoral__engine__run_versioning__number_ranges,

@@ -967,7 +967,7 @@ void   temporal__api__workflow__v1__new_workflow_execution_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__workflow__v1__new_workflow_execution_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[22] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_execution_info__field_descriptors[24] =
 {
   {
     "execution",
@@ -1233,6 +1233,30 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__workflow_exec
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "external_payload_size_bytes",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, external_payload_size_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "external_payload_count",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo, external_payload_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflow__v1__workflow_execution_info__field_indices_by_name[] = {
   11,   /* field[11] = auto_reset_points */
@@ -1240,6 +1264,8 @@ static const unsigned temporal__api__workflow__v1__workflow_execution_info__fiel
   0,   /* field[0] = execution */
   16,   /* field[16] = execution_duration */
   8,   /* field[8] = execution_time */
+  23,   /* field[23] = external_payload_count */
+  22,   /* field[22] = external_payload_size_bytes */
   18,   /* field[18] = first_run_id */
   5,   /* field[5] = history_length */
   14,   /* field[14] = history_size_bytes */
@@ -1262,7 +1288,7 @@ static const ProtobufCIntRange temporal__api__workflow__v1__workflow_execution_i
 {
   { 1, 0 },
   { 21, 18 },
-  { 0, 22 }
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution_info__descriptor =
 {
@@ -1272,7 +1298,7 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__workflow_execution
   "Temporal__Api__Workflow__V1__WorkflowExecutionInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__WorkflowExecutionInfo),
-  22,
+  24,
   temporal__api__workflow__v1__workflow_execution_info__field_descriptors,
   temporal__api__workflow__v1__workflow_execution_info__field_indices_by_name,
   2,  temporal__api__workflow__v1__workflow_execution_info__number_ranges,
@@ -2505,7 +2531,7 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_i
   (ProtobufCMessageInit) temporal__api__workflow__v1__pending_activity_info__pause_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflow__v1__pending_activity_info__field_descriptors[19] =
+static const ProtobufCFieldDescriptor temporal__api__workflow__v1__pending_activity_info__field_descriptors[21] =
 {
   {
     "activity_id",
@@ -2700,6 +2726,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__pending_activ
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "last_worker_deployment_version",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingActivityInfo, last_worker_deployment_version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "priority",
     22,
     PROTOBUF_C_LABEL_NONE,
@@ -2735,25 +2773,39 @@ static const ProtobufCFieldDescriptor temporal__api__workflow__v1__pending_activ
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "last_deployment_version",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflow__V1__PendingActivityInfo, last_deployment_version),
+    &temporal__api__deployment__v1__worker_deployment_version__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflow__v1__pending_activity_info__field_indices_by_name[] = {
   0,   /* field[0] = activity_id */
-  18,   /* field[18] = activity_options */
+  19,   /* field[19] = activity_options */
   1,   /* field[1] = activity_type */
   6,   /* field[6] = attempt */
   12,   /* field[12] = current_retry_interval */
   9,   /* field[9] = expiration_time */
   3,   /* field[3] = heartbeat_details */
   13,   /* field[13] = last_attempt_complete_time */
+  20,   /* field[20] = last_deployment_version */
   10,   /* field[10] = last_failure */
   4,   /* field[4] = last_heartbeat_time */
   5,   /* field[5] = last_started_time */
+  16,   /* field[16] = last_worker_deployment_version */
   11,   /* field[11] = last_worker_identity */
   7,   /* field[7] = maximum_attempts */
   14,   /* field[14] = next_attempt_schedule_time */
-  17,   /* field[17] = pause_info */
+  18,   /* field[18] = pause_info */
   15,   /* field[15] = paused */
-  16,   /* field[16] = priority */
+  17,   /* field[17] = priority */
   8,   /* field[8] = scheduled_time */
   2,   /* field[2] = state */
 };
@@ -2761,8 +2813,8 @@ static const ProtobufCIntRange temporal__api__workflow__v1__pending_activity_inf
 {
   { 1, 0 },
   { 16, 12 },
-  { 22, 16 },
-  { 0, 19 }
+  { 21, 16 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_info__descriptor =
 {
@@ -2772,7 +2824,7 @@ const ProtobufCMessageDescriptor temporal__api__workflow__v1__pending_activity_i
   "Temporal__Api__Workflow__V1__PendingActivityInfo",
   "temporal.api.workflow.v1",
   sizeof(Temporal__Api__Workflow__V1__PendingActivityInfo),
-  19,
+  21,
   temporal__api__workflow__v1__pending_activity_info__field_descriptors,
   temporal__api__workflow__v1__pending_activity_info__field_indices_by_name,
   3,  temporal__api__workflow__v1__pending_activity_info__number_ranges,

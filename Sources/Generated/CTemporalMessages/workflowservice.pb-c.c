@@ -8849,7 +8849,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__respond_workflow_task_completed_request__query_results_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors[15] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors[16] =
 {
   {
     "task_token",
@@ -9031,11 +9031,24 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__respon
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deployment_options",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest, deployment_options),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_indices_by_name[] = {
   6,   /* field[6] = binary_checksum */
   13,   /* field[13] = capabilities */
   1,   /* field[1] = commands */
+  15,   /* field[15] = deployment_options */
   5,   /* field[5] = force_create_new_workflow_task */
   2,   /* field[2] = identity */
   10,   /* field[10] = messages */
@@ -9053,7 +9066,7 @@ static const ProtobufCIntRange temporal__api__workflowservice__v1__respond_workf
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 15 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor =
 {
@@ -9063,7 +9076,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__respond_wor
   "Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest),
-  15,
+  16,
   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_descriptors,
   temporal__api__workflowservice__v1__respond_workflow_task_completed_request__field_indices_by_name,
   2,  temporal__api__workflowservice__v1__respond_workflow_task_completed_request__number_ranges,

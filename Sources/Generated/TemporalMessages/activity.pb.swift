@@ -162,8 +162,9 @@ extension Temporal {
         public var startDelay: Temporal.Duration?
         public var executionTime: Temporal.Timestamp?
         public var propagatedNexusSerializationContext: [UInt8]
+        public var lastDeploymentVersion: [UInt8]
 
-        public init(activityID: String = "", runID: String = "", activityType: Temporal.ActivityType? = nil, status: Temporal.ActivityExecutionStatus = .unspecified, runState: Temporal.PendingActivityState = .unspecified, taskQueue: String = "", scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, executionDuration: Temporal.Duration? = nil, scheduleTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, priority: [UInt8] = [], stateTransitionCount: Int64 = 0, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], userMetadata: [UInt8] = [], canceledReason: String = "", links: [[UInt8]] = [], totalHeartbeatCount: Int64 = 0, startDelay: Temporal.Duration? = nil, executionTime: Temporal.Timestamp? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
+        public init(activityID: String = "", runID: String = "", activityType: Temporal.ActivityType? = nil, status: Temporal.ActivityExecutionStatus = .unspecified, runState: Temporal.PendingActivityState = .unspecified, taskQueue: String = "", scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, executionDuration: Temporal.Duration? = nil, scheduleTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, priority: [UInt8] = [], stateTransitionCount: Int64 = 0, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], userMetadata: [UInt8] = [], canceledReason: String = "", links: [[UInt8]] = [], totalHeartbeatCount: Int64 = 0, startDelay: Temporal.Duration? = nil, executionTime: Temporal.Timestamp? = nil, propagatedNexusSerializationContext: [UInt8] = [], lastDeploymentVersion: [UInt8] = []) {
             self.activityID = activityID
             self.runID = runID
             self.activityType = activityType
@@ -199,6 +200,7 @@ extension Temporal {
             self.startDelay = startDelay
             self.executionTime = executionTime
             self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
+            self.lastDeploymentVersion = lastDeploymentVersion
         }
     }
 }
@@ -252,7 +254,8 @@ extension Temporal.ActivityExecutionInfo: ProtobufMessage {
             totalHeartbeatCount: raw.pointee.total_heartbeat_count,
             startDelay: try FieldReader.message(raw.pointee.start_delay),
             executionTime: try FieldReader.message(raw.pointee.execution_time),
-            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
+            propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context),
+            lastDeploymentVersion: FieldReader.bytes(raw.pointee.last_deployment_version))
     }
 
     public func write(to writer: inout FieldWriter) {
@@ -267,6 +270,7 @@ extension Temporal.ActivityExecutionInfo: ProtobufMessage {
         if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(29, since: mark) } }
         if self.stateTransitionCount != 0 { writer.varint(27, UInt64(truncatingIfNeeded: self.stateTransitionCount)) }
         if !self.priority.isEmpty { writer.bytes(26, self.priority) }
+        if !self.lastDeploymentVersion.isEmpty { writer.bytes(25, self.lastDeploymentVersion) }
         if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(24, since: mark) } }
         if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(23, since: mark) } }
         if let value = self.currentRetryInterval { do { let mark = writer.count; value.write(to: &writer); writer.header(22, since: mark) } }

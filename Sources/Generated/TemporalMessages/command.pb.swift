@@ -128,8 +128,8 @@ extension Temporal {
             @usableFromInline var retryPolicy: Temporal.RetryPolicy?
             @usableFromInline var requestEagerExecution: Bool
             @usableFromInline var useWorkflowBuildID: Bool
-            @usableFromInline var priority: [UInt8]
-            init(activityID: String, activityType: Temporal.ActivityType?, taskQueue: Temporal.TaskQueue?, header: [UInt8], input: [UInt8], scheduleToCloseTimeout: Temporal.Duration?, scheduleToStartTimeout: Temporal.Duration?, startToCloseTimeout: Temporal.Duration?, heartbeatTimeout: Temporal.Duration?, retryPolicy: Temporal.RetryPolicy?, requestEagerExecution: Bool, useWorkflowBuildID: Bool, priority: [UInt8]) {
+            @usableFromInline var priority: [UInt8]?
+            init(activityID: String, activityType: Temporal.ActivityType?, taskQueue: Temporal.TaskQueue?, header: [UInt8], input: [UInt8], scheduleToCloseTimeout: Temporal.Duration?, scheduleToStartTimeout: Temporal.Duration?, startToCloseTimeout: Temporal.Duration?, heartbeatTimeout: Temporal.Duration?, retryPolicy: Temporal.RetryPolicy?, requestEagerExecution: Bool, useWorkflowBuildID: Bool, priority: [UInt8]?) {
                 self.activityID = activityID
                 self.activityType = activityType
                 self.taskQueue = taskQueue
@@ -195,12 +195,12 @@ extension Temporal {
             _read { yield _fields.useWorkflowBuildID }
             _modify { _own(); yield &_fields.useWorkflowBuildID }
         }
-        @inlinable public var priority: [UInt8] {
+        @inlinable public var priority: [UInt8]? {
             _read { yield _fields.priority }
             _modify { _own(); yield &_fields.priority }
         }
 
-        public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, taskQueue: Temporal.TaskQueue? = nil, header: [UInt8] = [], input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, requestEagerExecution: Bool = false, useWorkflowBuildID: Bool = false, priority: [UInt8] = []) {
+        public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, taskQueue: Temporal.TaskQueue? = nil, header: [UInt8] = [], input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, requestEagerExecution: Bool = false, useWorkflowBuildID: Bool = false, priority: [UInt8]? = nil) {
             _fields = Fields(activityID: activityID, activityType: activityType, taskQueue: taskQueue, header: header, input: input, scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout, startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, retryPolicy: retryPolicy, requestEagerExecution: requestEagerExecution, useWorkflowBuildID: useWorkflowBuildID, priority: priority)
         }
 
@@ -236,11 +236,11 @@ extension Temporal.ScheduleActivityTaskCommandAttributes: ProtobufMessage {
             retryPolicy: try FieldReader.message(raw.pointee.retry_policy),
             requestEagerExecution: raw.pointee.request_eager_execution != 0,
             useWorkflowBuildID: raw.pointee.use_workflow_build_id != 0,
-            priority: FieldReader.bytes(raw.pointee.priority))
+            priority: raw.pointee._priority_case.rawValue == 14 ? FieldReader.bytes(raw.pointee.priority) : nil)
     }
 
     public func write(to writer: inout FieldWriter) {
-        if !self.priority.isEmpty { writer.bytes(14, self.priority) }
+        if let value = self.priority { writer.bytes(14, value) }
         if self.useWorkflowBuildID { writer.varint(13, self.useWorkflowBuildID ? 1 : 0) }
         if self.requestEagerExecution { writer.varint(12, self.requestEagerExecution ? 1 : 0) }
         if let value = self.retryPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }

@@ -610,9 +610,12 @@ extension ExecutionCommand {
     /// Later entries follow the rules of this protocol level.
     public struct RaiseLevel: Equatable, Sendable {
         public var level: UInt32
+        /// From protocol level 8 on: becomes the id of the namespace `default`.
+        public var clusterID: String
 
-        public init(level: UInt32 = 0) {
+        public init(level: UInt32 = 0, clusterID: String = "") {
             self.level = level
+            self.clusterID = clusterID
         }
     }
 }
@@ -623,10 +626,12 @@ extension ExecutionCommand.RaiseLevel: ProtobufMapped {
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
-            level: raw.pointee.level)
+            level: raw.pointee.level,
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.engine.RaiseLevel.cluster_id"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.clusterID.isEmpty { writer.text(160, self.clusterID) }
         if self.level != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.level)) }
     }
 }
@@ -711,7 +716,7 @@ public struct NamespaceRecord: ComparedByEncoding {
     /// 0: the namespace `default`. Never given twice.
     public var number: UInt32
     public var name: String
-    /// Empty for `default`, which has the id of its cluster.
+    /// `default` has that of its cluster; below protocol level 8 it is empty here.
     public var id: String
     public var isDeprecated: Bool
     public var description: String
@@ -2637,6 +2642,11 @@ public struct ExecutionState: ComparedByEncoding {
     public var resetPoints: [Temporal.ResetPointInfo]
     /// Of `reset_run`.
     public var resetRunID: String
+    /// The first run of its chain began at protocol level 8 or later.
+    public var hasCorrectedChain: Bool
+    /// Of the values that its events refer to, and that SDKs store elsewhere.
+    public var externalPayloadCount: Int64
+    public var externalPayloadByteCount: Int64
     /// Its number.
     public var namespace: UInt32
     /// The run goes once it has delivered its messages.
@@ -2658,7 +2668,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2701,6 +2711,9 @@ public struct ExecutionState: ComparedByEncoding {
         self.abandonedActivities = abandonedActivities
         self.resetPoints = resetPoints
         self.resetRunID = resetRunID
+        self.hasCorrectedChain = hasCorrectedChain
+        self.externalPayloadCount = externalPayloadCount
+        self.externalPayloadByteCount = externalPayloadByteCount
         self.namespace = namespace
         self.isDeleted = isDeleted
         self.versioningBox = versioningBox
@@ -2785,6 +2798,9 @@ extension ExecutionState: ProtobufMessage {
             abandonedActivities: try FieldReader.list(raw.pointee.n_abandoned_activities, raw.pointee.abandoned_activities) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.abandoned_activities") },
             resetPoints: try FieldReader.list(raw.pointee.n_reset_points, raw.pointee.reset_points) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.reset_points") },
             resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.engine.ExecutionState.reset_run_id"),
+            hasCorrectedChain: raw.pointee.has_corrected_chain != 0,
+            externalPayloadCount: raw.pointee.external_payload_count,
+            externalPayloadByteCount: raw.pointee.external_payload_byte_count,
             namespace: raw.pointee.namespace_,
             isDeleted: raw.pointee.deleted != 0,
             versioningBox: try VersioningBox.load(raw),
@@ -2799,6 +2815,9 @@ extension ExecutionState: ProtobufMessage {
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.externalPayloadByteCount != 0 { writer.varint(162, UInt64(truncatingIfNeeded: self.externalPayloadByteCount)) }
+        if self.externalPayloadCount != 0 { writer.varint(161, UInt64(truncatingIfNeeded: self.externalPayloadCount)) }
+        if self.hasCorrectedChain { writer.varint(160, self.hasCorrectedChain ? 1 : 0) }
         switch self.standalone {
         case .operation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(110, since: mark) }
         default: break
@@ -3526,7 +3545,10 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         @usableFromInline var suggestsContinueAsNew: Bool
         @usableFromInline var isSpeculative: Bool
         @usableFromInline var tokenCheck: UInt64
-        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64) {
+        @usableFromInline var reasonsToContinue: [Temporal.SuggestContinueAsNewReason]
+        @usableFromInline var deliveredUpdateIDs: [String]
+        @usableFromInline var extendedMilliseconds: Int64
+        init(scheduledEventID: Int64, isTransient: Bool, attempt: Int32, scheduledMilliseconds: Int64, originalScheduledMilliseconds: Int64, taskQueue: Temporal.TaskQueue?, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, historyByteCount: Int64, suggestsContinueAsNew: Bool, isSpeculative: Bool, tokenCheck: UInt64, reasonsToContinue: [Temporal.SuggestContinueAsNewReason], deliveredUpdateIDs: [String], extendedMilliseconds: Int64) {
             self.scheduledEventID = scheduledEventID
             self.isTransient = isTransient
             self.attempt = attempt
@@ -3541,6 +3563,9 @@ public struct PendingWorkflowTask: ComparedByEncoding {
             self.suggestsContinueAsNew = suggestsContinueAsNew
             self.isSpeculative = isSpeculative
             self.tokenCheck = tokenCheck
+            self.reasonsToContinue = reasonsToContinue
+            self.deliveredUpdateIDs = deliveredUpdateIDs
+            self.extendedMilliseconds = extendedMilliseconds
         }
     }
 
@@ -3605,13 +3630,28 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         _read { yield _fields.tokenCheck }
         _modify { _own(); yield &_fields.tokenCheck }
     }
+    /// From protocol level 8 on.
+    @inlinable public var reasonsToContinue: [Temporal.SuggestContinueAsNewReason] {
+        _read { yield _fields.reasonsToContinue }
+        _modify { _own(); yield &_fields.reasonsToContinue }
+    }
+    /// Its worker has them from the task before, and has asked for more time.
+    @inlinable public var deliveredUpdateIDs: [String] {
+        _read { yield _fields.deliveredUpdateIDs }
+        _modify { _own(); yield &_fields.deliveredUpdateIDs }
+    }
+    /// Not 0: since then workers have only asked for more time.
+    @inlinable public var extendedMilliseconds: Int64 {
+        _read { yield _fields.extendedMilliseconds }
+        _modify { _own(); yield &_fields.extendedMilliseconds }
+    }
 
-    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0) {
-        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck)
+    public init(scheduledEventID: Int64 = 0, isTransient: Bool = false, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, originalScheduledMilliseconds: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", historyByteCount: Int64 = 0, suggestsContinueAsNew: Bool = false, isSpeculative: Bool = false, tokenCheck: UInt64 = 0, reasonsToContinue: [Temporal.SuggestContinueAsNewReason] = [], deliveredUpdateIDs: [String] = [], extendedMilliseconds: Int64 = 0) {
+        _fields = Fields(scheduledEventID: scheduledEventID, isTransient: isTransient, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, originalScheduledMilliseconds: originalScheduledMilliseconds, taskQueue: taskQueue, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, historyByteCount: historyByteCount, suggestsContinueAsNew: suggestsContinueAsNew, isSpeculative: isSpeculative, tokenCheck: tokenCheck, reasonsToContinue: reasonsToContinue, deliveredUpdateIDs: deliveredUpdateIDs, extendedMilliseconds: extendedMilliseconds)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, isTransient: _fields.isTransient, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, originalScheduledMilliseconds: _fields.originalScheduledMilliseconds, taskQueue: _fields.taskQueue, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, historyByteCount: _fields.historyByteCount, suggestsContinueAsNew: _fields.suggestsContinueAsNew, isSpeculative: _fields.isSpeculative, tokenCheck: _fields.tokenCheck, reasonsToContinue: _fields.reasonsToContinue, deliveredUpdateIDs: _fields.deliveredUpdateIDs, extendedMilliseconds: _fields.extendedMilliseconds) }
 }
 
 extension PendingWorkflowTask: ProtobufMessage {
@@ -3642,10 +3682,16 @@ extension PendingWorkflowTask: ProtobufMessage {
             historyByteCount: raw.pointee.history_byte_count,
             suggestsContinueAsNew: raw.pointee.suggests_continue_as_new != 0,
             isSpeculative: raw.pointee.speculative != 0,
-            tokenCheck: raw.pointee.token_check)
+            tokenCheck: raw.pointee.token_check,
+            reasonsToContinue: try FieldReader.list(raw.pointee.n_reasons_to_continue, raw.pointee.reasons_to_continue) { (element) throws(DecodingFailure) in Temporal.SuggestContinueAsNewReason(rawValue: Int32(truncatingIfNeeded: element.rawValue)) },
+            deliveredUpdateIDs: try FieldReader.list(raw.pointee.n_delivered_update_ids, raw.pointee.delivered_update_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.PendingWorkflowTask.delivered_update_ids") },
+            extendedMilliseconds: raw.pointee.extended_milliseconds)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.extendedMilliseconds != 0 { writer.varint(162, UInt64(truncatingIfNeeded: self.extendedMilliseconds)) }
+        for element in self.deliveredUpdateIDs.reversed() { writer.text(161, element) }
+        if !self.reasonsToContinue.isEmpty { let mark = writer.count; for element in self.reasonsToContinue.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(160, since: mark) }
         if self.tokenCheck != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.tokenCheck)) }
         if self.isSpeculative { writer.varint(13, self.isSpeculative ? 1 : 0) }
         if self.suggestsContinueAsNew { writer.varint(12, self.suggestsContinueAsNew ? 1 : 0) }
@@ -3687,7 +3733,9 @@ public struct PendingActivity: ComparedByEncoding {
         @usableFromInline var optionByteCount: Int64
         @usableFromInline var slot: Slot?
         @usableFromInline var isHeld: Bool
-        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool) {
+        @usableFromInline var version: String
+        @usableFromInline var controlFingerprints: [Int64]
+        init(scheduledEventID: Int64, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32, scheduledMilliseconds: Int64, attemptMilliseconds: Int64, isQueued: Bool, startedIndex: LogIndex, startedMilliseconds: Int64, identity: String, requestID: String, heartbeatDetails: [UInt8], heartbeatMilliseconds: Int64, lastFailure: [UInt8], cancelRequestedEventID: Int64, endedMilliseconds: Int64, pause: ActivityPause?, isReset: Bool, clearsHeartbeat: Bool, tokenCheck: UInt64, optionByteCount: Int64, slot: Slot?, isHeld: Bool, version: String, controlFingerprints: [Int64]) {
             self.scheduledEventID = scheduledEventID
             self.attributes = attributes
             self.attempt = attempt
@@ -3710,6 +3758,8 @@ public struct PendingActivity: ComparedByEncoding {
             self.optionByteCount = optionByteCount
             self.slot = slot
             self.isHeld = isHeld
+            self.version = version
+            self.controlFingerprints = controlFingerprints
         }
     }
 
@@ -3815,13 +3865,24 @@ public struct PendingActivity: ComparedByEncoding {
         _read { yield _fields.isHeld }
         _modify { _own(); yield &_fields.isHeld }
     }
+    /// From protocol level 8 on.
+    /// of the worker that has it, or had it last.
+    @inlinable public var version: String {
+        _read { yield _fields.version }
+        _modify { _own(); yield &_fields.version }
+    }
+    /// Of the request ids of the last commands of operators.
+    @inlinable public var controlFingerprints: [Int64] {
+        _read { yield _fields.controlFingerprints }
+        _modify { _own(); yield &_fields.controlFingerprints }
+    }
 
-    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false) {
-        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld)
+    public init(scheduledEventID: Int64 = 0, attributes: Temporal.ScheduleActivityTaskCommandAttributes, attempt: Int32 = 0, scheduledMilliseconds: Int64 = 0, attemptMilliseconds: Int64 = 0, isQueued: Bool = false, startedIndex: LogIndex = 0, startedMilliseconds: Int64 = 0, identity: String = "", requestID: String = "", heartbeatDetails: [UInt8] = [], heartbeatMilliseconds: Int64 = 0, lastFailure: [UInt8] = [], cancelRequestedEventID: Int64 = 0, endedMilliseconds: Int64 = 0, pause: ActivityPause? = nil, isReset: Bool = false, clearsHeartbeat: Bool = false, tokenCheck: UInt64 = 0, optionByteCount: Int64 = 0, slot: Slot? = nil, isHeld: Bool = false, version: String = "", controlFingerprints: [Int64] = []) {
+        _fields = Fields(scheduledEventID: scheduledEventID, attributes: attributes, attempt: attempt, scheduledMilliseconds: scheduledMilliseconds, attemptMilliseconds: attemptMilliseconds, isQueued: isQueued, startedIndex: startedIndex, startedMilliseconds: startedMilliseconds, identity: identity, requestID: requestID, heartbeatDetails: heartbeatDetails, heartbeatMilliseconds: heartbeatMilliseconds, lastFailure: lastFailure, cancelRequestedEventID: cancelRequestedEventID, endedMilliseconds: endedMilliseconds, pause: pause, isReset: isReset, clearsHeartbeat: clearsHeartbeat, tokenCheck: tokenCheck, optionByteCount: optionByteCount, slot: slot, isHeld: isHeld, version: version, controlFingerprints: controlFingerprints)
     }
 
     @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld) }
+    @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(scheduledEventID: _fields.scheduledEventID, attributes: _fields.attributes, attempt: _fields.attempt, scheduledMilliseconds: _fields.scheduledMilliseconds, attemptMilliseconds: _fields.attemptMilliseconds, isQueued: _fields.isQueued, startedIndex: _fields.startedIndex, startedMilliseconds: _fields.startedMilliseconds, identity: _fields.identity, requestID: _fields.requestID, heartbeatDetails: _fields.heartbeatDetails, heartbeatMilliseconds: _fields.heartbeatMilliseconds, lastFailure: _fields.lastFailure, cancelRequestedEventID: _fields.cancelRequestedEventID, endedMilliseconds: _fields.endedMilliseconds, pause: _fields.pause, isReset: _fields.isReset, clearsHeartbeat: _fields.clearsHeartbeat, tokenCheck: _fields.tokenCheck, optionByteCount: _fields.optionByteCount, slot: _fields.slot, isHeld: _fields.isHeld, version: _fields.version, controlFingerprints: _fields.controlFingerprints) }
 }
 
 extension PendingActivity: ProtobufMessage {
@@ -3860,10 +3921,14 @@ extension PendingActivity: ProtobufMessage {
             tokenCheck: raw.pointee.token_check,
             optionByteCount: raw.pointee.option_byte_count,
             slot: try FieldReader.message(raw.pointee.slot),
-            isHeld: raw.pointee.is_held != 0)
+            isHeld: raw.pointee.is_held != 0,
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.PendingActivity.version"),
+            controlFingerprints: FieldReader.numbers(raw.pointee.n_control_fingerprints, raw.pointee.control_fingerprints))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.controlFingerprints.isEmpty { let mark = writer.count; for element in self.controlFingerprints.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(161, since: mark) }
+        if !self.version.isEmpty { writer.text(160, self.version) }
         if self.isHeld { writer.varint(95, self.isHeld ? 1 : 0) }
         if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(21, since: mark) } }
         if self.optionByteCount != 0 { writer.varint(20, UInt64(truncatingIfNeeded: self.optionByteCount)) }

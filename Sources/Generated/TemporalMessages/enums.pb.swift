@@ -2149,3 +2149,34 @@ extension Temporal {
         }
     }
 }
+
+extension Temporal {
+    public enum SuggestContinueAsNewReason: ProtobufEnum {
+        case unspecified
+        case historySizeTooLarge
+        case tooManyHistoryEvents
+        case tooManyUpdates
+        /// Of a later version of the contract.
+        case unrecognized(Int32)
+
+        public init(rawValue: Int32) {
+            switch rawValue {
+            case 0: self = .unspecified
+            case 1: self = .historySizeTooLarge
+            case 2: self = .tooManyHistoryEvents
+            case 3: self = .tooManyUpdates
+            default: self = .unrecognized(rawValue)
+            }
+        }
+
+        public var rawValue: Int32 {
+            switch self {
+            case .unspecified: 0
+            case .historySizeTooLarge: 1
+            case .tooManyHistoryEvents: 2
+            case .tooManyUpdates: 3
+            case .unrecognized(let number): number
+            }
+        }
+    }
+}

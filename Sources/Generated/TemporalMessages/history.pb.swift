@@ -818,14 +818,16 @@ extension Temporal {
         public var suggestContinueAsNew: Bool
         public var historySizeBytes: Int64
         public var targetWorkerDeploymentVersionChanged: Bool
+        public var suggestContinueAsNewReasons: [Temporal.SuggestContinueAsNewReason]
 
-        public init(scheduledEventID: Int64 = 0, identity: String = "", requestID: String = "", suggestContinueAsNew: Bool = false, historySizeBytes: Int64 = 0, targetWorkerDeploymentVersionChanged: Bool = false) {
+        public init(scheduledEventID: Int64 = 0, identity: String = "", requestID: String = "", suggestContinueAsNew: Bool = false, historySizeBytes: Int64 = 0, targetWorkerDeploymentVersionChanged: Bool = false, suggestContinueAsNewReasons: [Temporal.SuggestContinueAsNewReason] = []) {
             self.scheduledEventID = scheduledEventID
             self.identity = identity
             self.requestID = requestID
             self.suggestContinueAsNew = suggestContinueAsNew
             self.historySizeBytes = historySizeBytes
             self.targetWorkerDeploymentVersionChanged = targetWorkerDeploymentVersionChanged
+            self.suggestContinueAsNewReasons = suggestContinueAsNewReasons
         }
     }
 }
@@ -850,11 +852,13 @@ extension Temporal.WorkflowTaskStartedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowTaskStartedEventAttributes.request_id"),
             suggestContinueAsNew: raw.pointee.suggest_continue_as_new != 0,
             historySizeBytes: raw.pointee.history_size_bytes,
-            targetWorkerDeploymentVersionChanged: raw.pointee.target_worker_deployment_version_changed != 0)
+            targetWorkerDeploymentVersionChanged: raw.pointee.target_worker_deployment_version_changed != 0,
+            suggestContinueAsNewReasons: try FieldReader.list(raw.pointee.n_suggest_continue_as_new_reasons, raw.pointee.suggest_continue_as_new_reasons) { (element) throws(DecodingFailure) in Temporal.SuggestContinueAsNewReason(rawValue: Int32(truncatingIfNeeded: element.rawValue)) })
     }
 
     public func write(to writer: inout FieldWriter) {
         if self.targetWorkerDeploymentVersionChanged { writer.varint(9, self.targetWorkerDeploymentVersionChanged ? 1 : 0) }
+        if !self.suggestContinueAsNewReasons.isEmpty { let mark = writer.count; for element in self.suggestContinueAsNewReasons.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(8, since: mark) }
         if self.historySizeBytes != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.historySizeBytes)) }
         if self.suggestContinueAsNew { writer.varint(4, self.suggestContinueAsNew ? 1 : 0) }
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }

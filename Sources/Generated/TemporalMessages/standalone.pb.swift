@@ -117,7 +117,7 @@ public struct StandaloneActivity: ComparedByEncoding {
     /// Of the last one.
     public var heartbeatMilliseconds: Int64
     public var cancellation: StandaloneActivity.Cancellation?
-    /// Of the last pause, unpause, reset or termination.
+    /// Of the termination; below protocol level 8 also of the last pause, unpause or reset.
     public var controlRequestID: String
     /// Of later starts that have found it running.
     public var attachedLinks: [[UInt8]]

@@ -273,8 +273,13 @@ public struct RunVersioning: ComparedByEncoding {
     public var declinedTarget: String?
     /// The last ones.
     public var usedVersions: [String]
+    /// From protocol level 8 on.
+    /// that the worker of its last workflow task has named, with versioning off.
+    public var unversionedDeployment: String
+    /// Besides its own: they execute a task of the run, and count it as pinned.
+    public var busyVersions: [String]
 
-    public init(behavior: Temporal.VersioningBehavior = .unspecified, version: String = "", forced: Temporal.VersioningOverride? = nil, taskVersion: String = "", isMoving: Bool = false, nextVersion: String = "", isInherited: Bool = false, initialBehavior: Temporal.ContinueAsNewVersioningBehavior = .unspecified, hasCompletedTask: Bool = false, isTargetChanged: Bool = false, notifiedTarget: String? = nil, declinedTarget: String? = nil, usedVersions: [String] = []) {
+    public init(behavior: Temporal.VersioningBehavior = .unspecified, version: String = "", forced: Temporal.VersioningOverride? = nil, taskVersion: String = "", isMoving: Bool = false, nextVersion: String = "", isInherited: Bool = false, initialBehavior: Temporal.ContinueAsNewVersioningBehavior = .unspecified, hasCompletedTask: Bool = false, isTargetChanged: Bool = false, notifiedTarget: String? = nil, declinedTarget: String? = nil, usedVersions: [String] = [], unversionedDeployment: String = "", busyVersions: [String] = []) {
         self.behavior = behavior
         self.version = version
         self.forced = forced
@@ -288,6 +293,8 @@ public struct RunVersioning: ComparedByEncoding {
         self.notifiedTarget = notifiedTarget
         self.declinedTarget = declinedTarget
         self.usedVersions = usedVersions
+        self.unversionedDeployment = unversionedDeployment
+        self.busyVersions = busyVersions
     }
 }
 
@@ -318,10 +325,14 @@ extension RunVersioning: ProtobufMessage {
             isTargetChanged: raw.pointee.is_target_changed != 0,
             notifiedTarget: raw.pointee._notified_target_case.rawValue == 11 ? try FieldReader.text(raw.pointee.notified_target, "raftoral.engine.RunVersioning.notified_target") : nil,
             declinedTarget: raw.pointee._declined_target_case.rawValue == 12 ? try FieldReader.text(raw.pointee.declined_target, "raftoral.engine.RunVersioning.declined_target") : nil,
-            usedVersions: try FieldReader.list(raw.pointee.n_used_versions, raw.pointee.used_versions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.RunVersioning.used_versions") })
+            usedVersions: try FieldReader.list(raw.pointee.n_used_versions, raw.pointee.used_versions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.RunVersioning.used_versions") },
+            unversionedDeployment: try FieldReader.text(raw.pointee.unversioned_deployment, "raftoral.engine.RunVersioning.unversioned_deployment"),
+            busyVersions: try FieldReader.list(raw.pointee.n_busy_versions, raw.pointee.busy_versions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.RunVersioning.busy_versions") })
     }
 
     public func write(to writer: inout FieldWriter) {
+        for element in self.busyVersions.reversed() { writer.text(15, element) }
+        if !self.unversionedDeployment.isEmpty { writer.text(14, self.unversionedDeployment) }
         for element in self.usedVersions.reversed() { writer.text(13, element) }
         if let value = self.declinedTarget { writer.text(12, value) }
         if let value = self.notifiedTarget { writer.text(11, value) }

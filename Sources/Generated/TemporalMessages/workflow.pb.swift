@@ -55,8 +55,10 @@ extension Temporal {
         public var autoResetPoints: Temporal.ResetPoints?
         public var versioningInfo: [UInt8]
         public var workerDeploymentName: String
+        public var externalPayloadSizeBytes: Int64
+        public var externalPayloadCount: Int64
 
-        public init(execution: Temporal.WorkflowExecution? = nil, type: Temporal.WorkflowType? = nil, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.WorkflowExecutionStatus = .unspecified, historyLength: Int64 = 0, parentNamespaceID: String = "", parentExecution: Temporal.WorkflowExecution? = nil, executionTime: Temporal.Timestamp? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], taskQueue: String = "", stateTransitionCount: Int64 = 0, historySizeBytes: Int64 = 0, mostRecentWorkerVersionStamp: Temporal.WorkerVersionStamp? = nil, executionDuration: Temporal.Duration? = nil, rootExecution: Temporal.WorkflowExecution? = nil, firstRunID: String = "", priority: [UInt8] = [], autoResetPoints: Temporal.ResetPoints? = nil, versioningInfo: [UInt8] = [], workerDeploymentName: String = "") {
+        public init(execution: Temporal.WorkflowExecution? = nil, type: Temporal.WorkflowType? = nil, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.WorkflowExecutionStatus = .unspecified, historyLength: Int64 = 0, parentNamespaceID: String = "", parentExecution: Temporal.WorkflowExecution? = nil, executionTime: Temporal.Timestamp? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], taskQueue: String = "", stateTransitionCount: Int64 = 0, historySizeBytes: Int64 = 0, mostRecentWorkerVersionStamp: Temporal.WorkerVersionStamp? = nil, executionDuration: Temporal.Duration? = nil, rootExecution: Temporal.WorkflowExecution? = nil, firstRunID: String = "", priority: [UInt8] = [], autoResetPoints: Temporal.ResetPoints? = nil, versioningInfo: [UInt8] = [], workerDeploymentName: String = "", externalPayloadSizeBytes: Int64 = 0, externalPayloadCount: Int64 = 0) {
             self.execution = execution
             self.type = type
             self.startTime = startTime
@@ -79,6 +81,8 @@ extension Temporal {
             self.autoResetPoints = autoResetPoints
             self.versioningInfo = versioningInfo
             self.workerDeploymentName = workerDeploymentName
+            self.externalPayloadSizeBytes = externalPayloadSizeBytes
+            self.externalPayloadCount = externalPayloadCount
         }
     }
 }
@@ -119,10 +123,14 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
             priority: FieldReader.bytes(raw.pointee.priority),
             autoResetPoints: try FieldReader.message(raw.pointee.auto_reset_points),
             versioningInfo: FieldReader.bytes(raw.pointee.versioning_info),
-            workerDeploymentName: try FieldReader.text(raw.pointee.worker_deployment_name, "temporal.api.workflow.v1.WorkflowExecutionInfo.worker_deployment_name"))
+            workerDeploymentName: try FieldReader.text(raw.pointee.worker_deployment_name, "temporal.api.workflow.v1.WorkflowExecutionInfo.worker_deployment_name"),
+            externalPayloadSizeBytes: raw.pointee.external_payload_size_bytes,
+            externalPayloadCount: raw.pointee.external_payload_count)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.externalPayloadCount != 0 { writer.varint(26, UInt64(truncatingIfNeeded: self.externalPayloadCount)) }
+        if self.externalPayloadSizeBytes != 0 { writer.varint(25, UInt64(truncatingIfNeeded: self.externalPayloadSizeBytes)) }
         if !self.priority.isEmpty { writer.bytes(24, self.priority) }
         if !self.workerDeploymentName.isEmpty { writer.text(23, self.workerDeploymentName) }
         if !self.versioningInfo.isEmpty { writer.bytes(22, self.versioningInfo) }
@@ -785,8 +793,10 @@ extension Temporal {
         public var priority: [UInt8]?
         public var pauseInfo: Temporal.PendingActivityInfo.PauseInfo?
         public var activityOptions: Temporal.ActivityOptions?
+        public var lastWorkerDeploymentVersion: String
+        public var lastDeploymentVersion: Temporal.WorkerDeploymentVersion?
 
-        public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, state: Temporal.PendingActivityState = .unspecified, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, maximumAttempts: Int32 = 0, scheduledTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, paused: Bool = false, priority: [UInt8]? = nil, pauseInfo: Temporal.PendingActivityInfo.PauseInfo? = nil, activityOptions: Temporal.ActivityOptions? = nil) {
+        public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, state: Temporal.PendingActivityState = .unspecified, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, maximumAttempts: Int32 = 0, scheduledTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, paused: Bool = false, priority: [UInt8]? = nil, pauseInfo: Temporal.PendingActivityInfo.PauseInfo? = nil, activityOptions: Temporal.ActivityOptions? = nil, lastWorkerDeploymentVersion: String = "", lastDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil) {
             self.activityID = activityID
             self.activityType = activityType
             self.state = state
@@ -806,6 +816,8 @@ extension Temporal {
             self.priority = priority
             self.pauseInfo = pauseInfo
             self.activityOptions = activityOptions
+            self.lastWorkerDeploymentVersion = lastWorkerDeploymentVersion
+            self.lastDeploymentVersion = lastDeploymentVersion
         }
     }
 }
@@ -843,13 +855,17 @@ extension Temporal.PendingActivityInfo: ProtobufMessage {
             paused: raw.pointee.paused != 0,
             priority: raw.pointee._priority_case.rawValue == 22 ? FieldReader.bytes(raw.pointee.priority) : nil,
             pauseInfo: try FieldReader.message(raw.pointee.pause_info),
-            activityOptions: try FieldReader.message(raw.pointee.activity_options))
+            activityOptions: try FieldReader.message(raw.pointee.activity_options),
+            lastWorkerDeploymentVersion: try FieldReader.text(raw.pointee.last_worker_deployment_version, "temporal.api.workflow.v1.PendingActivityInfo.last_worker_deployment_version"),
+            lastDeploymentVersion: try FieldReader.message(raw.pointee.last_deployment_version))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.lastDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(25, since: mark) } }
         if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(24, since: mark) } }
         if let value = self.pauseInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(23, since: mark) } }
         if let value = self.priority { writer.bytes(22, value) }
+        if !self.lastWorkerDeploymentVersion.isEmpty { writer.text(21, self.lastWorkerDeploymentVersion) }
         if self.paused { writer.varint(19, self.paused ? 1 : 0) }
         if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(18, since: mark) } }
         if let value = self.lastAttemptCompleteTime { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }

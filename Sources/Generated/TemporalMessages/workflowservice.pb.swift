@@ -1642,7 +1642,8 @@ extension Temporal {
             @usableFromInline var meteringMetadata: [UInt8]
             @usableFromInline var capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?
             @usableFromInline var versioningBehavior: Temporal.VersioningBehavior
-            init(taskToken: [UInt8], commands: [Temporal.Command], identity: String, stickyAttributes: Temporal.StickyExecutionAttributes?, returnNewWorkflowTask: Bool, forceCreateNewWorkflowTask: Bool, binaryChecksum: String, queryResults: [String: Temporal.WorkflowQueryResult], namespace: String, workerVersionStamp: Temporal.WorkerVersionStamp?, messages: [Temporal.Message], sdkMetadata: [UInt8], meteringMetadata: [UInt8], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?, versioningBehavior: Temporal.VersioningBehavior) {
+            @usableFromInline var deploymentOptions: [UInt8]
+            init(taskToken: [UInt8], commands: [Temporal.Command], identity: String, stickyAttributes: Temporal.StickyExecutionAttributes?, returnNewWorkflowTask: Bool, forceCreateNewWorkflowTask: Bool, binaryChecksum: String, queryResults: [String: Temporal.WorkflowQueryResult], namespace: String, workerVersionStamp: Temporal.WorkerVersionStamp?, messages: [Temporal.Message], sdkMetadata: [UInt8], meteringMetadata: [UInt8], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?, versioningBehavior: Temporal.VersioningBehavior, deploymentOptions: [UInt8]) {
                 self.taskToken = taskToken
                 self.commands = commands
                 self.identity = identity
@@ -1658,6 +1659,7 @@ extension Temporal {
                 self.meteringMetadata = meteringMetadata
                 self.capabilities = capabilities
                 self.versioningBehavior = versioningBehavior
+                self.deploymentOptions = deploymentOptions
             }
         }
 
@@ -1722,13 +1724,17 @@ extension Temporal {
             _read { yield _fields.versioningBehavior }
             _modify { _own(); yield &_fields.versioningBehavior }
         }
+        @inlinable public var deploymentOptions: [UInt8] {
+            _read { yield _fields.deploymentOptions }
+            _modify { _own(); yield &_fields.deploymentOptions }
+        }
 
-        public init(taskToken: [UInt8] = [], commands: [Temporal.Command] = [], identity: String = "", stickyAttributes: Temporal.StickyExecutionAttributes? = nil, returnNewWorkflowTask: Bool = false, forceCreateNewWorkflowTask: Bool = false, binaryChecksum: String = "", queryResults: [String: Temporal.WorkflowQueryResult] = [:], namespace: String = "", workerVersionStamp: Temporal.WorkerVersionStamp? = nil, messages: [Temporal.Message] = [], sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities? = nil, versioningBehavior: Temporal.VersioningBehavior = .unspecified) {
-            _fields = Fields(taskToken: taskToken, commands: commands, identity: identity, stickyAttributes: stickyAttributes, returnNewWorkflowTask: returnNewWorkflowTask, forceCreateNewWorkflowTask: forceCreateNewWorkflowTask, binaryChecksum: binaryChecksum, queryResults: queryResults, namespace: namespace, workerVersionStamp: workerVersionStamp, messages: messages, sdkMetadata: sdkMetadata, meteringMetadata: meteringMetadata, capabilities: capabilities, versioningBehavior: versioningBehavior)
+        public init(taskToken: [UInt8] = [], commands: [Temporal.Command] = [], identity: String = "", stickyAttributes: Temporal.StickyExecutionAttributes? = nil, returnNewWorkflowTask: Bool = false, forceCreateNewWorkflowTask: Bool = false, binaryChecksum: String = "", queryResults: [String: Temporal.WorkflowQueryResult] = [:], namespace: String = "", workerVersionStamp: Temporal.WorkerVersionStamp? = nil, messages: [Temporal.Message] = [], sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities? = nil, versioningBehavior: Temporal.VersioningBehavior = .unspecified, deploymentOptions: [UInt8] = []) {
+            _fields = Fields(taskToken: taskToken, commands: commands, identity: identity, stickyAttributes: stickyAttributes, returnNewWorkflowTask: returnNewWorkflowTask, forceCreateNewWorkflowTask: forceCreateNewWorkflowTask, binaryChecksum: binaryChecksum, queryResults: queryResults, namespace: namespace, workerVersionStamp: workerVersionStamp, messages: messages, sdkMetadata: sdkMetadata, meteringMetadata: meteringMetadata, capabilities: capabilities, versioningBehavior: versioningBehavior, deploymentOptions: deploymentOptions)
         }
 
         @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(taskToken: _fields.taskToken, commands: _fields.commands, identity: _fields.identity, stickyAttributes: _fields.stickyAttributes, returnNewWorkflowTask: _fields.returnNewWorkflowTask, forceCreateNewWorkflowTask: _fields.forceCreateNewWorkflowTask, binaryChecksum: _fields.binaryChecksum, queryResults: _fields.queryResults, namespace: _fields.namespace, workerVersionStamp: _fields.workerVersionStamp, messages: _fields.messages, sdkMetadata: _fields.sdkMetadata, meteringMetadata: _fields.meteringMetadata, capabilities: _fields.capabilities, versioningBehavior: _fields.versioningBehavior) }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(taskToken: _fields.taskToken, commands: _fields.commands, identity: _fields.identity, stickyAttributes: _fields.stickyAttributes, returnNewWorkflowTask: _fields.returnNewWorkflowTask, forceCreateNewWorkflowTask: _fields.forceCreateNewWorkflowTask, binaryChecksum: _fields.binaryChecksum, queryResults: _fields.queryResults, namespace: _fields.namespace, workerVersionStamp: _fields.workerVersionStamp, messages: _fields.messages, sdkMetadata: _fields.sdkMetadata, meteringMetadata: _fields.meteringMetadata, capabilities: _fields.capabilities, versioningBehavior: _fields.versioningBehavior, deploymentOptions: _fields.deploymentOptions) }
     }
 }
 
@@ -1761,10 +1767,12 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
             sdkMetadata: FieldReader.bytes(raw.pointee.sdk_metadata),
             meteringMetadata: FieldReader.bytes(raw.pointee.metering_metadata),
             capabilities: try FieldReader.message(raw.pointee.capabilities),
-            versioningBehavior: Temporal.VersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.versioning_behavior.rawValue)))
+            versioningBehavior: Temporal.VersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.versioning_behavior.rawValue)),
+            deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.deploymentOptions.isEmpty { writer.bytes(17, self.deploymentOptions) }
         if self.versioningBehavior.rawValue != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.versioningBehavior.rawValue)) }
         if let value = self.capabilities { do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) } }
         if !self.meteringMetadata.isEmpty { writer.bytes(13, self.meteringMetadata) }

@@ -120,10 +120,11 @@ struct  Temporal__Api__Activity__V1__ActivityExecutionInfo
   Temporal__Api__Common__V1__Duration *start_delay;
   Temporal__Api__Common__V1__Timestamp *execution_time;
   ProtobufCBinaryData propagated_nexus_serialization_context;
+  ProtobufCBinaryData last_deployment_version;
 };
 #define TEMPORAL__API__ACTIVITY__V1__ACTIVITY_EXECUTION_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__activity__v1__activity_execution_info__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, {0,NULL}, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, {0,NULL}, 0, NULL, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, NULL, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__ACTIVITY_EXECUTION_STATUS__ACTIVITY_EXECUTION_STATUS_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, NULL, NULL, NULL, NULL, {0,NULL}, NULL, NULL, 0, NULL, NULL, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, {0,NULL}, 0, NULL, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, NULL, {0,NULL}, {0,NULL} }
 
 
 struct  Temporal__Api__Activity__V1__ActivityExecutionListInfo

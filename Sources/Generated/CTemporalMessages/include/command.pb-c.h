@@ -98,6 +98,12 @@ struct  Temporal__Api__Command__V1__Command
     , TEMPORAL__API__ENUMS__V1__COMMAND_TYPE__COMMAND_TYPE_UNSPECIFIED, {0,NULL}, TEMPORAL__API__COMMAND__V1__COMMAND__ATTRIBUTES__NOT_SET, {0} }
 
 
+typedef enum {
+  TEMPORAL__API__COMMAND__V1__SCHEDULE_ACTIVITY_TASK_COMMAND_ATTRIBUTES___PRIORITY__NOT_SET = 0,
+  TEMPORAL__API__COMMAND__V1__SCHEDULE_ACTIVITY_TASK_COMMAND_ATTRIBUTES___PRIORITY_PRIORITY = 14
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__COMMAND__V1__SCHEDULE_ACTIVITY_TASK_COMMAND_ATTRIBUTES___PRIORITY__CASE)
+} Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes__PriorityCase;
+
 struct  Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes
 {
   ProtobufCMessage base;
@@ -113,11 +119,14 @@ struct  Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes
   Temporal__Api__Common__V1__RetryPolicy *retry_policy;
   protobuf_c_boolean request_eager_execution;
   protobuf_c_boolean use_workflow_build_id;
-  ProtobufCBinaryData priority;
+  Temporal__Api__Command__V1__ScheduleActivityTaskCommandAttributes__PriorityCase _priority_case;
+  union {
+    ProtobufCBinaryData priority;
+  };
 };
 #define TEMPORAL__API__COMMAND__V1__SCHEDULE_ACTIVITY_TASK_COMMAND_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__command__v1__schedule_activity_task_command_attributes__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, {0,NULL}, NULL, NULL, NULL, NULL, NULL, 0, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, NULL, NULL, {0,NULL}, {0,NULL}, NULL, NULL, NULL, NULL, NULL, 0, 0, TEMPORAL__API__COMMAND__V1__SCHEDULE_ACTIVITY_TASK_COMMAND_ATTRIBUTES___PRIORITY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Command__V1__RequestCancelActivityTaskCommandAttributes

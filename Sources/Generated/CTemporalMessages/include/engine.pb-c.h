@@ -541,10 +541,14 @@ struct  Raftoral__Engine__RaiseLevel
 {
   ProtobufCMessage base;
   uint32_t level;
+  /*
+   * from protocol level 8 on: becomes the id of the namespace `default`
+   */
+  char *cluster_id;
 };
 #define RAFTORAL__ENGINE__RAISE_LEVEL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__raise_level__descriptor) \
-    , 0 }
+    , 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -617,7 +621,7 @@ struct  Raftoral__Engine__NamespaceRecord
   uint32_t number;
   char *name;
   /*
-   * empty for `default`, which has the id of its cluster
+   * `default` has that of its cluster; below protocol level 8 it is empty here
    */
   char *id;
   protobuf_c_boolean deprecated;
@@ -1669,6 +1673,15 @@ struct  Raftoral__Engine__ExecutionState
    */
   char *reset_run_id;
   /*
+   * the first run of its chain began at protocol level 8 or later
+   */
+  protobuf_c_boolean has_corrected_chain;
+  /*
+   * of the values that its events refer to, and that SDKs store elsewhere
+   */
+  int64_t external_payload_count;
+  int64_t external_payload_byte_count;
+  /*
    * its number
    */
   uint32_t namespace_;
@@ -1719,7 +1732,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -2000,10 +2013,24 @@ struct  Raftoral__Engine__PendingWorkflowTask
    * 0: it was handed out below protocol level 7
    */
   uint64_t token_check;
+  /*
+   * From protocol level 8 on.
+   */
+  size_t n_reasons_to_continue;
+  Temporal__Api__Enums__V1__SuggestContinueAsNewReason *reasons_to_continue;
+  /*
+   * its worker has them from the task before, and has asked for more time
+   */
+  size_t n_delivered_update_ids;
+  char **delivered_update_ids;
+  /*
+   * not 0: since then workers have only asked for more time
+   */
+  int64_t extended_milliseconds;
 };
 #define RAFTORAL__ENGINE__PENDING_WORKFLOW_TASK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_workflow_task__descriptor) \
-    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0,NULL, 0 }
 
 
 struct  Raftoral__Engine__PendingActivity
@@ -2070,10 +2097,22 @@ struct  Raftoral__Engine__PendingActivity
    * its run is paused
    */
   protobuf_c_boolean is_held;
+  /*
+   * From protocol level 8 on.
+   */
+  /*
+   * of the worker that has it, or had it last
+   */
+  char *version;
+  /*
+   * of the request ids of the last commands of operators
+   */
+  size_t n_control_fingerprints;
+  int64_t *control_fingerprints;
 };
 #define RAFTORAL__ENGINE__PENDING_ACTIVITY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_activity__descriptor) \
-    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0 }
+    , 0, NULL, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, 0, {0,NULL}, 0, 0, NULL, 0, 0, 0, 0, NULL, 0, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 struct  Raftoral__Engine__ActivityPause

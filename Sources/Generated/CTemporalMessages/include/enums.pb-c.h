@@ -547,6 +547,13 @@ typedef enum _Temporal__Api__Enums__V1__NexusOperationIdConflictPolicy {
   TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_CONFLICT_POLICY__NEXUS_OPERATION_ID_CONFLICT_POLICY_USE_EXISTING = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ENUMS__V1__NEXUS_OPERATION_ID_CONFLICT_POLICY)
 } Temporal__Api__Enums__V1__NexusOperationIdConflictPolicy;
+typedef enum _Temporal__Api__Enums__V1__SuggestContinueAsNewReason {
+  TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON__SUGGEST_CONTINUE_AS_NEW_REASON_UNSPECIFIED = 0,
+  TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON__SUGGEST_CONTINUE_AS_NEW_REASON_HISTORY_SIZE_TOO_LARGE = 1,
+  TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON__SUGGEST_CONTINUE_AS_NEW_REASON_TOO_MANY_HISTORY_EVENTS = 2,
+  TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON__SUGGEST_CONTINUE_AS_NEW_REASON_TOO_MANY_UPDATES = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(TEMPORAL__API__ENUMS__V1__SUGGEST_CONTINUE_AS_NEW_REASON)
+} Temporal__Api__Enums__V1__SuggestContinueAsNewReason;
 
 /* --- messages --- */
 
@@ -614,6 +621,7 @@ extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__nexus_operatio
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__nexus_operation_wait_stage__descriptor;
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__nexus_operation_id_reuse_policy__descriptor;
 extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__nexus_operation_id_conflict_policy__descriptor;
+extern const ProtobufCEnumDescriptor    temporal__api__enums__v1__suggest_continue_as_new_reason__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -346,10 +346,12 @@ struct  Temporal__Api__History__V1__WorkflowTaskStartedEventAttributes
   protobuf_c_boolean suggest_continue_as_new;
   int64_t history_size_bytes;
   protobuf_c_boolean target_worker_deployment_version_changed;
+  size_t n_suggest_continue_as_new_reasons;
+  Temporal__Api__Enums__V1__SuggestContinueAsNewReason *suggest_continue_as_new_reasons;
 };
 #define TEMPORAL__API__HISTORY__V1__WORKFLOW_TASK_STARTED_EVENT_ATTRIBUTES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__workflow_task_started_event_attributes__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL }
 
 
 struct  Temporal__Api__History__V1__WorkflowTaskCompletedEventAttributes

@@ -115,7 +115,7 @@ struct  Raftoral__Engine__StandaloneActivity
   int64_t heartbeat_milliseconds;
   Raftoral__Engine__StandaloneActivity__Cancellation *cancellation;
   /*
-   * of the last pause, unpause, reset or termination
+   * of the termination; below protocol level 8 also of the last pause, unpause or reset
    */
   char *control_request_id;
   /*

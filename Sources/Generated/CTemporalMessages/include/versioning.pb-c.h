@@ -206,6 +206,18 @@ struct  Raftoral__Engine__RunVersioning
    */
   size_t n_used_versions;
   char **used_versions;
+  /*
+   * From protocol level 8 on.
+   */
+  /*
+   * that the worker of its last workflow task has named, with versioning off
+   */
+  char *unversioned_deployment;
+  /*
+   * besides its own: they execute a task of the run, and count it as pinned
+   */
+  size_t n_busy_versions;
+  char **busy_versions;
   Raftoral__Engine__RunVersioning__NotifiedTargetCase _notified_target_case;
   union {
     /*
@@ -223,7 +235,7 @@ struct  Raftoral__Engine__RunVersioning
 };
 #define RAFTORAL__ENGINE__RUN_VERSIONING__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__run_versioning__descriptor) \
-    , TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_UNSPECIFIED, 0, 0, 0,NULL, RAFTORAL__ENGINE__RUN_VERSIONING___NOTIFIED_TARGET__NOT_SET, {0}, RAFTORAL__ENGINE__RUN_VERSIONING___DECLINED_TARGET__NOT_SET, {0} }
+    , TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR__CONTINUE_AS_NEW_VERSIONING_BEHAVIOR_UNSPECIFIED, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, RAFTORAL__ENGINE__RUN_VERSIONING___NOTIFIED_TARGET__NOT_SET, {0}, RAFTORAL__ENGINE__RUN_VERSIONING___DECLINED_TARGET__NOT_SET, {0} }
 
 
 /* Raftoral__Engine__DeploymentRecord methods */

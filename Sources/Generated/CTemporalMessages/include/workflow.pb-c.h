@@ -97,6 +97,8 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
   Temporal__Api__Workflow__V1__ResetPoints *auto_reset_points;
   ProtobufCBinaryData versioning_info;
   char *worker_deployment_name;
+  int64_t external_payload_size_bytes;
+  int64_t external_payload_count;
   Temporal__Api__Workflow__V1__WorkflowExecutionInfo__MemoCase _memo_case;
   union {
     ProtobufCBinaryData memo;
@@ -108,7 +110,7 @@ struct  Temporal__Api__Workflow__V1__WorkflowExecutionInfo
 };
 #define TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__workflow_execution_info__descriptor) \
-    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, {0,NULL}, (char *)protobuf_c_empty_string, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
+    , NULL, NULL, NULL, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, NULL, (char *)protobuf_c_empty_string, {0,NULL}, NULL, {0,NULL}, (char *)protobuf_c_empty_string, 0, 0, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___MEMO__NOT_SET, {0}, TEMPORAL__API__WORKFLOW__V1__WORKFLOW_EXECUTION_INFO___SEARCH_ATTRIBUTES__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflow__V1__WorkflowExecutionExtendedInfo__RequestIdInfosEntry
@@ -385,6 +387,8 @@ struct  Temporal__Api__Workflow__V1__PendingActivityInfo
   protobuf_c_boolean paused;
   Temporal__Api__Workflow__V1__PendingActivityInfo__PauseInfo *pause_info;
   Temporal__Api__Activity__V1__ActivityOptions *activity_options;
+  char *last_worker_deployment_version;
+  Temporal__Api__Deployment__V1__WorkerDeploymentVersion *last_deployment_version;
   Temporal__Api__Workflow__V1__PendingActivityInfo__PriorityCase _priority_case;
   union {
     ProtobufCBinaryData priority;
@@ -392,7 +396,7 @@ struct  Temporal__Api__Workflow__V1__PendingActivityInfo
 };
 #define TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflow__v1__pending_activity_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, {0,NULL}, NULL, NULL, 0, 0, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, 0, NULL, NULL, TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO___PRIORITY__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__PENDING_ACTIVITY_STATE__PENDING_ACTIVITY_STATE_UNSPECIFIED, {0,NULL}, NULL, NULL, 0, 0, NULL, NULL, {0,NULL}, (char *)protobuf_c_empty_string, NULL, NULL, NULL, 0, NULL, NULL, (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__WORKFLOW__V1__PENDING_ACTIVITY_INFO___PRIORITY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflow__V1__CallbackInfo__WorkflowClosed

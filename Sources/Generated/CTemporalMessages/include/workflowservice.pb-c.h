@@ -693,10 +693,11 @@ struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest
   ProtobufCBinaryData metering_metadata;
   Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedRequest__Capabilities *capabilities;
   Temporal__Api__Enums__V1__VersioningBehavior versioning_behavior;
+  ProtobufCBinaryData deployment_options;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__RESPOND_WORKFLOW_TASK_COMPLETED_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__respond_workflow_task_completed_request__descriptor) \
-    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED }
+    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, NULL, 0,NULL, {0,NULL}, {0,NULL}, NULL, TEMPORAL__API__ENUMS__V1__VERSIONING_BEHAVIOR__VERSIONING_BEHAVIOR_UNSPECIFIED, {0,NULL} }
 
 
 struct  Temporal__Api__Workflowservice__V1__RespondWorkflowTaskCompletedResponse

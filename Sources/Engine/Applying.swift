@@ -262,6 +262,7 @@ extension ExecutionMachine {
         case .endNexusAttempt(let end):
             try apply(end, &change)
             return .done
+        case .resendCallbacks(let resend): return try apply(resend, &change)
         case .completeOperation(let completion):
             try apply(completion, &change)
             return .done

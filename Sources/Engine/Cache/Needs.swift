@@ -97,6 +97,7 @@ enum Target {
         case .admit(let admission): self = .own(admission.run)
         case .putEndpoint, .deleteEndpoint: self = .none
         case .endNexusAttempt(let end): self = .own(end.run)
+        case .resendCallbacks(let resend): self = .task(resend.run)
         case .completeOperation(let end):
             self = OperationReference(uncheckedToken: end.token).map { .caller($0.name) } ?? .none
         case .batchStep(let step): self = step.subject.map(Self.init) ?? .none

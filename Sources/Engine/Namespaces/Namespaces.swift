@@ -192,6 +192,7 @@ extension ExecutionMachine {
                 _ = run.terminate(.init(reason: "Delete workflow execution", identity: Self.identity), &change)
             }
             run.state.isDeleted = true
+            run.state.operations = []
             return .done
         }
     }
@@ -203,7 +204,7 @@ extension ExecutionMachine {
 
     package func exists(_ run: Execution, in namespace: Namespace?, at milliseconds: Int64) -> Bool {
         guard let namespace, !namespace.isDeleted else { return false }
-        if run.isRunning || !run.state.outbox.isEmpty || !run.openCallbacks.isEmpty { return true }
+        if run.isRunning || !run.state.outbox.isEmpty || run.state.hasOpenCalls { return true }
         return !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
     }
 

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// Completion callbacks. They belong to the chain of runs, and only its last run triggers them. A callback to this cluster is a message
+// Completion callbacks. They belong to the chain of runs, and its last run triggers them. A callback to this cluster is a message
 // like any other: the entry that ends the caller's operation also marks the callback as done, so the result arrives once.
 extension Execution {
     /// Completion callbacks of one workflow.
@@ -37,14 +37,16 @@ extension Execution {
     var inheritedCallbacks: [PendingCallback] {
         state.callbacks.filter { $0.updateID.isEmpty || $0.state == .standby }.map { callback in
             var callback = callback
-            (callback.state, callback.attempts) = (.standby, NexusAttempts())
+            (callback.state, callback.attempts, callback.isDismissed) = (.standby, NexusAttempts(), false)
             return callback
         }
     }
 
     // MARK: - The end
 
+    /// The run ends. A successor takes the callbacks along, unless it is the next run of a cron schedule.
     func triggerCallbacks(_ change: borrowing Change) {
+        if let successor, successor.initiator != .cronSchedule || !change.rules.callsBackBeforeCron { return }
         for place in state.callbacks.indices where state.callbacks[place].state == .standby {
             trigger(callbackAt: place, outcome: nil, change)
         }

@@ -83,9 +83,9 @@ extension PendingOperation {
         case .retry:
             guard dueAttempt?.number == end.attempt else { return [] }
             if isStarted {
-                cancellation?.attempts.backOff(after: outcome.content, at: now)
+                cancellation?.attempts.backOff(after: outcome, at: now)
             } else {
-                attempts.backOff(after: outcome.content, at: now)
+                attempts.backOff(after: outcome, at: now)
             }
             return []
         case _ where isStarted:
@@ -130,9 +130,10 @@ extension NexusAttempts {
     /// The wait between two attempts of a Nexus request.
     private static let backoffMillisecondsMax: Int64 = 3_600_000
 
-    mutating func backOff(after failure: [UInt8], at now: Int64) {
-        let delay = min(Self.backoffMillisecondsMin << Int64(min(endedCount, 20)), Self.backoffMillisecondsMax)
-        end(failure: failure, at: now)
+    mutating func backOff(after outcome: NexusOutcome, at now: Int64) {
+        let doubled = Self.backoffMillisecondsMin << Int64(min(endedCount, 20))
+        let delay = min(max(doubled, outcome.retryAfterMilliseconds), Self.backoffMillisecondsMax)
+        end(failure: outcome.content, at: now)
         (dueMilliseconds, isBackingOff) = (now + delay, true)
     }
 

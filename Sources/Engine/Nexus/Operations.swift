@@ -15,7 +15,8 @@ extension Execution {
             switch command.attributes {
             case .scheduleNexusOperationCommandAttributes(let asked):
                 let isSystem = asked.endpoint == SystemEndpoint.name
-                if let reason = Validation.operation(asked) ?? (isSystem ? SystemEndpoint.problem(in: asked) : nil) {
+                let invalid = Validation.operation(asked, needsNames: !change.rules.takesUnnamedOperations)
+                if let reason = invalid ?? (isSystem ? SystemEndpoint.problem(in: asked) : nil) {
                     return CommandProblem(cause: .badScheduleNexusOperationAttributes, reason: reason)
                 }
                 guard isSystem || change.endpoints?[name: asked.endpoint] != nil else {
@@ -167,11 +168,19 @@ extension Execution {
 
 extension ExecutionMachine {
     func apply(_ end: ExecutionCommand.EndNexusAttempt, _ change: inout Change) throws(ExecutionRejection) {
+        var end = end
+        if !rules.obeysRetryAfter { end.outcome.retryAfterMilliseconds = 0 }
         guard end.callbackNumber == 0 else { return endCallbackAttempt(end, &change) }
-        let run = try task(end.run)
+        let run: Execution
+        if let ended = lookUp(.index(end.run)), !ended.isRunning, !ended.state.operations.isEmpty {
+            run = ended
+        } else {
+            run = try task(end.run)
+        }
         guard let place = run.place(ofOperation: end.scheduledEventID) else { throw .operationNotFound }
         update(run, &change) { run, change in
             run.step(operationAt: place, &change) { $0.take(end, at: $1) }
+            if !run.isRunning { run.advanceCancellations(to: change.now) }
             return .done
         }
     }
@@ -213,8 +222,12 @@ extension Validation {
     /// The node sets these, or they would change where a request or its completion goes.
     private static let reservedHeaders = ["request-timeout", NexusEndpoints.callbackTokenHeader]
 
-    package static func operation(_ asked: Temporal.ScheduleNexusOperationCommandAttributes) -> String? {
-        if asked.service.isEmpty || asked.operation.isEmpty { return "the Nexus operation has no service or no name" }
+    package static func operation(_ asked: Temporal.ScheduleNexusOperationCommandAttributes, needsNames: Bool = true)
+        -> String?
+    {
+        if needsNames, asked.service.isEmpty || asked.operation.isEmpty {
+            return "the Nexus operation has no service or no name"
+        }
         let header = asked.nexusHeader.withLowerCaseNames
         if let name = reservedHeaders.first(where: { header[$0] != nil }) {
             return "NexusHeader contains a disallowed header key: \"\(name)\""

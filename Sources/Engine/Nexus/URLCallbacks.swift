@@ -30,7 +30,7 @@ extension Execution {
 
     fileprivate func take(_ outcome: NexusOutcome, ofCallbackAt place: Int, at now: Int64) {
         var attempts = state.callbacks[place].attempts
-        attempts.backOff(after: outcome.content, at: now)
+        attempts.backOff(after: outcome, at: now)
         let isKept = isRunning || state.closedMilliseconds >= space?.expiry(at: attempts.dueMilliseconds) ?? .max
         if outcome.kind == .retry, isKept, attempts.endedCount < Self.callbackAttemptCountMax {
             (state.callbacks[place].state, state.callbacks[place].attempts) = (.backingOff, attempts)

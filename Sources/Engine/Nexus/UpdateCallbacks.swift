@@ -58,9 +58,10 @@ extension Execution {
         }
     }
 
-    /// Of the events with the outcomes that callbacks have yet to deliver.
+    /// Of the events with the outcomes that callbacks have yet to deliver, or may have to deliver again.
     var undeliveredEventIDs: [Int64] {
-        state.callbacks.filter { $0.outcomeEventID > 0 && $0.attempts.dueMilliseconds > 0 }.map(\.outcomeEventID)
+        state.callbacks.filter { $0.outcomeEventID > 0 && ($0.attempts.dueMilliseconds > 0 || $0.isGivenUp) }.map(
+            \.outcomeEventID)
     }
 
     func updateOutcome(for callback: PendingCallback) -> NexusOutcome {

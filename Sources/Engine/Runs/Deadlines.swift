@@ -4,7 +4,7 @@ import RaftoralTemporalMessages
 extension Execution {
     /// When the leader has to propose that the run advances. What it has to tell others is due at once, unless it was put off.
     package var wakeMilliseconds: Int64? {
-        var next = isRunning ? nextDeadlineMilliseconds : nil
+        var next = isRunning ? nextDeadlineMilliseconds : cancellationDeadlineMilliseconds
         if !state.callbacks.isEmpty, let callback = callbackDeadlineMilliseconds { next = min(callback, next ?? .max) }
         return state.outbox.isEmpty ? next : min(state.outboxMilliseconds, next ?? .max)
     }
@@ -26,6 +26,7 @@ extension Execution {
     /// Does all that is due at the time of the command, in the order in which it was due.
     func advance(_ change: inout Change) -> ExecutionResult {
         if !state.callbacks.isEmpty { advanceCallbacks(to: change.now) }
+        if !isRunning { advanceCancellations(to: change.now) }
         while isRunning, let due = nextDeadlineMilliseconds, due <= change.now {
             if state.expiresMilliseconds == due {
                 timeOut(&change)

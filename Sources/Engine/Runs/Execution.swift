@@ -223,9 +223,9 @@ public final class Execution {
         notifyParentAndChildren(attributes)
         if !state.callbacks.isEmpty {
             triggerCallbacks(of: nil, change)
-            if successor == nil { triggerCallbacks(change) }
+            triggerCallbacks(change)
         }
-        state.operations = []
+        if !state.operations.isEmpty { keepCancellations(change) }
         endWait()
         state.status = status
         state.closedMilliseconds = change.now

@@ -31,7 +31,7 @@ final class Successor {
 extension ExecutionMachine {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
         if !former.state.callbacks.isEmpty, !injectedBugs.forgetsCallbacks {
-            successor.state.callbacks = former.state.callbacks.filter(\.updateID.isEmpty)
+            successor.state.callbacks = former.state.callbacks.filter { $0.updateID.isEmpty && $0.state == .standby }
         }
         update(insert(successor.state, change), &change) { run, change in
             var request = successor.state.request

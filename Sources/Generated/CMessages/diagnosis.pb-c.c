@@ -772,6 +772,96 @@ void   raftoral__queue_poller__free_unpacked
   assert(message->base.descriptor == &raftoral__queue_poller__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__resend_callbacks_request__init
+                     (Raftoral__ResendCallbacksRequest         *message)
+{
+  static const Raftoral__ResendCallbacksRequest init_value = RAFTORAL__RESEND_CALLBACKS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__resend_callbacks_request__get_packed_size
+                     (const Raftoral__ResendCallbacksRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__resend_callbacks_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__resend_callbacks_request__pack
+                     (const Raftoral__ResendCallbacksRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__resend_callbacks_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__resend_callbacks_request__pack_to_buffer
+                     (const Raftoral__ResendCallbacksRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__resend_callbacks_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ResendCallbacksRequest *
+       raftoral__resend_callbacks_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ResendCallbacksRequest *)
+     protobuf_c_message_unpack (&raftoral__resend_callbacks_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__resend_callbacks_request__free_unpacked
+                     (Raftoral__ResendCallbacksRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__resend_callbacks_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__resend_callbacks_response__init
+                     (Raftoral__ResendCallbacksResponse         *message)
+{
+  static const Raftoral__ResendCallbacksResponse init_value = RAFTORAL__RESEND_CALLBACKS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__resend_callbacks_response__get_packed_size
+                     (const Raftoral__ResendCallbacksResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__resend_callbacks_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__resend_callbacks_response__pack
+                     (const Raftoral__ResendCallbacksResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__resend_callbacks_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__resend_callbacks_response__pack_to_buffer
+                     (const Raftoral__ResendCallbacksResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__resend_callbacks_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ResendCallbacksResponse *
+       raftoral__resend_callbacks_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ResendCallbacksResponse *)
+     protobuf_c_message_unpack (&raftoral__resend_callbacks_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__resend_callbacks_response__free_unpacked
+                     (Raftoral__ResendCallbacksResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__resend_callbacks_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__get_pollers_request__init
                      (Raftoral__GetPollersRequest         *message)
 {
@@ -1394,7 +1484,7 @@ const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
   (ProtobufCMessageInit) raftoral__get_overview_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[20] =
 {
   {
     "reason",
@@ -1624,6 +1714,18 @@ static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[19] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "schedule_id",
+    150,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Problem, schedule_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__problem__field_indices_by_name[] = {
   10,   /* field[10] = activity_type */
@@ -1639,6 +1741,7 @@ static const unsigned raftoral__problem__field_indices_by_name[] = {
   0,   /* field[0] = reason */
   4,   /* field[4] = remedy */
   16,   /* field[16] = run_id */
+  19,   /* field[19] = schedule_id */
   9,   /* field[9] = similar_task_queue */
   5,   /* field[5] = since_milliseconds */
   3,   /* field[3] = summary */
@@ -1646,12 +1749,13 @@ static const unsigned raftoral__problem__field_indices_by_name[] = {
   15,   /* field[15] = workflow_id */
   7,   /* field[7] = workflow_types */
 };
-static const ProtobufCIntRange raftoral__problem__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__problem__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 70, 17 },
   { 95, 18 },
-  { 0, 19 }
+  { 150, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raftoral__problem__descriptor =
 {
@@ -1661,10 +1765,10 @@ const ProtobufCMessageDescriptor raftoral__problem__descriptor =
   "Raftoral__Problem",
   "raftoral",
   sizeof(Raftoral__Problem),
-  19,
+  20,
   raftoral__problem__field_descriptors,
   raftoral__problem__field_indices_by_name,
-  3,  raftoral__problem__number_ranges,
+  4,  raftoral__problem__number_ranges,
   (ProtobufCMessageInit) raftoral__problem__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -3007,6 +3111,160 @@ const ProtobufCMessageDescriptor raftoral__queue_poller__descriptor =
   (ProtobufCMessageInit) raftoral__queue_poller__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__resend_callbacks_request__field_descriptors[6] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ResendCallbacksRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ResendCallbacksRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ResendCallbacksRequest, run),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origin",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ResendCallbacksRequest, origin),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dismisses",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ResendCallbacksRequest, dismisses),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "page_token",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ResendCallbacksRequest, page_token),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__resend_callbacks_request__field_indices_by_name[] = {
+  4,   /* field[4] = dismisses */
+  0,   /* field[0] = namespace */
+  3,   /* field[3] = origin */
+  5,   /* field[5] = page_token */
+  2,   /* field[2] = run */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__resend_callbacks_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__resend_callbacks_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ResendCallbacksRequest",
+  "ResendCallbacksRequest",
+  "Raftoral__ResendCallbacksRequest",
+  "raftoral",
+  sizeof(Raftoral__ResendCallbacksRequest),
+  6,
+  raftoral__resend_callbacks_request__field_descriptors,
+  raftoral__resend_callbacks_request__field_indices_by_name,
+  1,  raftoral__resend_callbacks_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__resend_callbacks_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__resend_callbacks_response__field_descriptors[2] =
+{
+  {
+    "count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ResendCallbacksResponse, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_page_token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ResendCallbacksResponse, next_page_token),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__resend_callbacks_response__field_indices_by_name[] = {
+  0,   /* field[0] = count */
+  1,   /* field[1] = next_page_token */
+};
+static const ProtobufCIntRange raftoral__resend_callbacks_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__resend_callbacks_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ResendCallbacksResponse",
+  "ResendCallbacksResponse",
+  "Raftoral__ResendCallbacksResponse",
+  "raftoral",
+  sizeof(Raftoral__ResendCallbacksResponse),
+  2,
+  raftoral__resend_callbacks_response__field_descriptors,
+  raftoral__resend_callbacks_response__field_indices_by_name,
+  1,  raftoral__resend_callbacks_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__resend_callbacks_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__get_pollers_request__field_descriptors[1] =
 {
   {
@@ -3398,7 +3656,7 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[19] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[26] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -3419,26 +3677,40 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[19]
   { "WAIT_REASON_OPERATION", "RAFTORAL__WAIT_REASON__WAIT_REASON_OPERATION", 82 },
   { "WAIT_REASON_CALLBACK_FAILS", "RAFTORAL__WAIT_REASON__WAIT_REASON_CALLBACK_FAILS", 90 },
   { "WAIT_REASON_WORKFLOW_PAUSED", "RAFTORAL__WAIT_REASON__WAIT_REASON_WORKFLOW_PAUSED", 95 },
+  { "WAIT_REASON_MESSAGE_LIMIT", "RAFTORAL__WAIT_REASON__WAIT_REASON_MESSAGE_LIMIT", 150 },
+  { "WAIT_REASON_CALLBACK_LOST", "RAFTORAL__WAIT_REASON__WAIT_REASON_CALLBACK_LOST", 151 },
+  { "WAIT_REASON_SCHEDULE_STOPPED", "RAFTORAL__WAIT_REASON__WAIT_REASON_SCHEDULE_STOPPED", 152 },
+  { "WAIT_REASON_DEADLOCK", "RAFTORAL__WAIT_REASON__WAIT_REASON_DEADLOCK", 153 },
+  { "WAIT_REASON_RUNS_FAIL", "RAFTORAL__WAIT_REASON__WAIT_REASON_RUNS_FAIL", 154 },
+  { "WAIT_REASON_NEAR_LIMIT", "RAFTORAL__WAIT_REASON__WAIT_REASON_NEAR_LIMIT", 155 },
+  { "WAIT_REASON_TERMINATED", "RAFTORAL__WAIT_REASON__WAIT_REASON_TERMINATED", 156 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{0, 19}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{0, 26}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[19] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[26] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
   { "WAIT_REASON_BACKLOG", 4 },
   { "WAIT_REASON_CALLBACK_FAILS", 17 },
+  { "WAIT_REASON_CALLBACK_LOST", 20 },
   { "WAIT_REASON_CHILD", 10 },
+  { "WAIT_REASON_DEADLOCK", 22 },
   { "WAIT_REASON_DELAYED_START", 12 },
   { "WAIT_REASON_LIMIT", 5 },
+  { "WAIT_REASON_MESSAGE_LIMIT", 19 },
+  { "WAIT_REASON_NEAR_LIMIT", 24 },
   { "WAIT_REASON_NO_HANDLER", 15 },
   { "WAIT_REASON_NO_WORKER", 1 },
   { "WAIT_REASON_OPERATION", 16 },
   { "WAIT_REASON_OPERATION_FAILS", 14 },
   { "WAIT_REASON_PAUSED", 9 },
   { "WAIT_REASON_QUEUED", 6 },
+  { "WAIT_REASON_RUNS_FAIL", 23 },
+  { "WAIT_REASON_SCHEDULE_STOPPED", 21 },
   { "WAIT_REASON_SIGNAL", 13 },
+  { "WAIT_REASON_TERMINATED", 25 },
   { "WAIT_REASON_TIMER", 11 },
   { "WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_WORKFLOW_PAUSED", 18 },
@@ -3452,11 +3724,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  19,
+  26,
   raftoral__wait_reason__enum_values_by_number,
-  19,
+  26,
   raftoral__wait_reason__enum_values_by_name,
-  4,
+  5,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
@@ -3492,20 +3764,22 @@ const ProtobufCEnumDescriptor raftoral__health__descriptor =
   raftoral__health__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[5] =
+static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[6] =
 {
   { "GetOverview", &raftoral__get_overview_request__descriptor, &raftoral__get_overview_response__descriptor },
   { "GetWaits", &raftoral__get_waits_request__descriptor, &raftoral__get_waits_response__descriptor },
   { "ListQueues", &raftoral__list_queues_request__descriptor, &raftoral__list_queues_response__descriptor },
+  { "ResendCallbacks", &raftoral__resend_callbacks_request__descriptor, &raftoral__resend_callbacks_response__descriptor },
   { "GetPollers", &raftoral__get_pollers_request__descriptor, &raftoral__get_pollers_response__descriptor },
   { "GetNodeReport", &raftoral__get_node_report_request__descriptor, &raftoral__get_node_report_response__descriptor },
 };
 const unsigned raftoral__diagnosis_service__method_indices_by_name[] = {
-  4,        /* GetNodeReport */
+  5,        /* GetNodeReport */
   0,        /* GetOverview */
-  3,        /* GetPollers */
+  4,        /* GetPollers */
   1,        /* GetWaits */
-  2         /* ListQueues */
+  2,        /* ListQueues */
+  3         /* ResendCallbacks */
 };
 const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor =
 {
@@ -3514,7 +3788,7 @@ const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor =
   "DiagnosisService",
   "Raftoral__DiagnosisService",
   "raftoral",
-  5,
+  6,
   raftoral__diagnosis_service__method_descriptors,
   raftoral__diagnosis_service__method_indices_by_name
 };
@@ -3542,13 +3816,21 @@ void raftoral__diagnosis_service__list_queues(ProtobufCService *service,
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
   service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__diagnosis_service__resend_callbacks(ProtobufCService *service,
+                                                   const Raftoral__ResendCallbacksRequest *input,
+                                                   Raftoral__ResendCallbacksResponse_Closure closure,
+                                                   void *closure_data)
+{
+  assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
                                               const Raftoral__GetPollersRequest *input,
                                               Raftoral__GetPollersResponse_Closure closure,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   const Raftoral__GetNodeReportRequest *input,
@@ -3556,7 +3838,7 @@ void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *service,
                                         Raftoral__DiagnosisService_ServiceDestroy destroy)

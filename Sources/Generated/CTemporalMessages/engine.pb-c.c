@@ -3361,7 +3361,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[60] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[61] =
 {
   {
     "start",
@@ -4083,6 +4083,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "resend_callbacks",
+    150,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, resend_callbacks),
+    &raftoral__engine__resend_callbacks__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -4121,6 +4133,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   20,   /* field[20] = reclaim_task */
   26,   /* field[26] = register_namespace */
   43,   /* field[43] = report_trouble */
+  60,   /* field[60] = resend_callbacks */
   15,   /* field[15] = reset */
   18,   /* field[18] = reset_activity */
   22,   /* field[22] = reset_piece */
@@ -4146,7 +4159,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[7 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[8 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -4155,7 +4168,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 80, 50 },
   { 95, 54 },
   { 110, 56 },
-  { 0, 60 }
+  { 150, 60 },
+  { 0, 61 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -4165,10 +4179,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  60,
+  61,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  7,  raftoral__engine__execution_command__number_ranges,
+  8,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -187,6 +187,51 @@ void   raftoral__engine__complete_operation__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__complete_operation__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__resend_callbacks__init
+                     (Raftoral__Engine__ResendCallbacks         *message)
+{
+  static const Raftoral__Engine__ResendCallbacks init_value = RAFTORAL__ENGINE__RESEND_CALLBACKS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__resend_callbacks__get_packed_size
+                     (const Raftoral__Engine__ResendCallbacks *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__resend_callbacks__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__resend_callbacks__pack
+                     (const Raftoral__Engine__ResendCallbacks *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__resend_callbacks__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__resend_callbacks__pack_to_buffer
+                     (const Raftoral__Engine__ResendCallbacks *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__resend_callbacks__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ResendCallbacks *
+       raftoral__engine__resend_callbacks__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ResendCallbacks *)
+     protobuf_c_message_unpack (&raftoral__engine__resend_callbacks__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__resend_callbacks__free_unpacked
+                     (Raftoral__Engine__ResendCallbacks *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__resend_callbacks__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__nexus_outcome__init
                      (Raftoral__Engine__NexusOutcome         *message)
 {
@@ -798,7 +843,71 @@ const ProtobufCMessageDescriptor raftoral__engine__complete_operation__descripto
   (ProtobufCMessageInit) raftoral__engine__complete_operation__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__nexus_outcome__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__resend_callbacks__field_descriptors[3] =
+{
+  {
+    "run",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResendCallbacks, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origin",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResendCallbacks, origin),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dismisses",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResendCallbacks, dismisses),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__resend_callbacks__field_indices_by_name[] = {
+  2,   /* field[2] = dismisses */
+  1,   /* field[1] = origin */
+  0,   /* field[0] = run */
+};
+static const ProtobufCIntRange raftoral__engine__resend_callbacks__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__resend_callbacks__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ResendCallbacks",
+  "ResendCallbacks",
+  "Raftoral__Engine__ResendCallbacks",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ResendCallbacks),
+  3,
+  raftoral__engine__resend_callbacks__field_descriptors,
+  raftoral__engine__resend_callbacks__field_indices_by_name,
+  1,  raftoral__engine__resend_callbacks__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__resend_callbacks__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__nexus_outcome__field_descriptors[6] =
 {
   {
     "kind",
@@ -860,18 +969,32 @@ static const ProtobufCFieldDescriptor raftoral__engine__nexus_outcome__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "retry_after_milliseconds",
+    150,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NexusOutcome, retry_after_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__nexus_outcome__field_indices_by_name[] = {
   1,   /* field[1] = content */
   0,   /* field[0] = kind */
   3,   /* field[3] = links */
+  5,   /* field[5] = retry_after_milliseconds */
   4,   /* field[4] = started_milliseconds */
   2,   /* field[2] = token */
 };
-static const ProtobufCIntRange raftoral__engine__nexus_outcome__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__nexus_outcome__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 150, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__nexus_outcome__descriptor =
 {
@@ -881,10 +1004,10 @@ const ProtobufCMessageDescriptor raftoral__engine__nexus_outcome__descriptor =
   "Raftoral__Engine__NexusOutcome",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NexusOutcome),
-  5,
+  6,
   raftoral__engine__nexus_outcome__field_descriptors,
   raftoral__engine__nexus_outcome__field_indices_by_name,
-  1,  raftoral__engine__nexus_outcome__number_ranges,
+  2,  raftoral__engine__nexus_outcome__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__nexus_outcome__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -1248,7 +1371,7 @@ const ProtobufCMessageDescriptor raftoral__engine__operation_reference__descript
   (ProtobufCMessageInit) raftoral__engine__operation_reference__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_descriptors[11] =
 {
   {
     "callback",
@@ -1370,6 +1493,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_callback__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_dismissed",
+    150,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingCallback, is_dismissed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_callback__field_indices_by_name[] = {
   4,   /* field[4] = attempts */
@@ -1377,17 +1512,19 @@ static const unsigned raftoral__engine__pending_callback__field_indices_by_name[
   0,   /* field[0] = callback */
   5,   /* field[5] = caller */
   6,   /* field[6] = is_attached */
+  10,   /* field[10] = is_dismissed */
   9,   /* field[9] = outcome_event_id */
   2,   /* field[2] = registered_milliseconds */
   1,   /* field[1] = request_id */
   3,   /* field[3] = state */
   8,   /* field[8] = update_id */
 };
-static const ProtobufCIntRange raftoral__engine__pending_callback__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__pending_callback__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 95, 8 },
-  { 0, 10 }
+  { 150, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_callback__descriptor =
 {
@@ -1397,10 +1534,10 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_callback__descriptor 
   "Raftoral__Engine__PendingCallback",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingCallback),
-  10,
+  11,
   raftoral__engine__pending_callback__field_descriptors,
   raftoral__engine__pending_callback__field_indices_by_name,
-  2,  raftoral__engine__pending_callback__number_ranges,
+  3,  raftoral__engine__pending_callback__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_callback__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

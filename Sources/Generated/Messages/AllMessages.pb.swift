@@ -27,6 +27,8 @@ package enum AllMessages {
         ListQueuesResponse.self,
         QueueReport.self,
         QueuePoller.self,
+        ResendCallbacksRequest.self,
+        ResendCallbacksResponse.self,
         GetPollersRequest.self,
         GetPollersResponse.self,
         PolledQueue.self,

@@ -42,6 +42,7 @@ extension Method {
         Method("/raftoral.DiagnosisService/GetOverview", role: .reader, namespace: .any, size: .largeAnswer),
         Method("/raftoral.DiagnosisService/GetWaits", role: .reader, namespace: .existing, size: .largeAnswer),
         Method("/raftoral.DiagnosisService/ListQueues", role: .reader, namespace: .existing, size: .largeAnswer),
+        Method("/raftoral.DiagnosisService/ResendCallbacks", role: .operator_, namespace: .existing, level: 8),
         Method("/raftoral.DiagnosisService/GetPollers", role: .peer, node: .leader, size: .peer),
         Method("/raftoral.DiagnosisService/GetNodeReport", role: .peer),
         Method("/temporal.api.workflowservice.v1.WorkflowService/GetSystemInfo", role: .readerOrWorker, namespace: .any, level: 0, needsRuns: false, whenUnready: .leaves, size: .largeAnswer),

@@ -23,6 +23,21 @@ public enum WaitReason: ProtobufEnum {
     case operationFails
     /// Nobody takes such an attempt.
     case noHandler
+    /// Only a message can wake the run, and it may get no further signal, or no further update.
+    case messageLimit
+    /// Only of problems.
+    /// callbacks to URLs that were given up.
+    case callbackLost
+    /// A schedule that starts nothing.
+    case scheduleStopped
+    /// Runs that hold all slots of a limit, and wait for children that wait for a limit.
+    case deadlock
+    /// A jump in the failed runs of a type.
+    case runsFail
+    /// Runs that approach a limit of their history, signals or updates.
+    case nearLimit
+    /// Runs that the cluster has terminated for a limit.
+    case terminated
     /// Waiting normally.
     /// for a worker or a limit, and not for long.
     case queued
@@ -63,6 +78,13 @@ public enum WaitReason: ProtobufEnum {
         case 82: self = .operation
         case 90: self = .callbackFails
         case 95: self = .workflowPaused
+        case 150: self = .messageLimit
+        case 151: self = .callbackLost
+        case 152: self = .scheduleStopped
+        case 153: self = .deadlock
+        case 154: self = .runsFail
+        case 155: self = .nearLimit
+        case 156: self = .terminated
         default: self = .unrecognized(rawValue)
         }
     }
@@ -88,6 +110,13 @@ public enum WaitReason: ProtobufEnum {
         case .operation: 82
         case .callbackFails: 90
         case .workflowPaused: 95
+        case .messageLimit: 150
+        case .callbackLost: 151
+        case .scheduleStopped: 152
+        case .deadlock: 153
+        case .runsFail: 154
+        case .nearLimit: 155
+        case .terminated: 156
         case .unrecognized(let number): number
         }
     }
@@ -286,7 +315,7 @@ extension GetOverviewResponse: ProtobufMessage {
     }
 }
 
-/// Stuck runs that have one cause.
+/// Stuck runs that have one cause, or work that was never begun or was given up.
 public struct WorkflowProblem: WireMessage {
     public var reason: WaitReason
     public var namespace: String
@@ -315,11 +344,13 @@ public struct WorkflowProblem: WireMessage {
     public var isOfOperations: Bool
     /// Its runs are activities without a workflow, and `query` is for their list.
     public var isOfActivities: Bool
+    /// Not empty: the problem is this schedule.
+    public var scheduleID: String
     public var workflowID: String
     /// As Temporal's API has it.
     public var runID: String
 
-    public init(reason: WaitReason = .unspecified, namespace: String = "", count: UInt64 = 0, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, query: String = "", workflowTypes: [String] = [], taskQueue: String = "", similarTaskQueue: String = "", activityType: String = "", cause: String = "", failureMessage: String = "", attempt: Int32 = 0, buildID: String = "", isOfOperations: Bool = false, isOfActivities: Bool = false, workflowID: String = "", runID: String = "") {
+    public init(reason: WaitReason = .unspecified, namespace: String = "", count: UInt64 = 0, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, query: String = "", workflowTypes: [String] = [], taskQueue: String = "", similarTaskQueue: String = "", activityType: String = "", cause: String = "", failureMessage: String = "", attempt: Int32 = 0, buildID: String = "", isOfOperations: Bool = false, isOfActivities: Bool = false, scheduleID: String = "", workflowID: String = "", runID: String = "") {
         self.reason = reason
         self.namespace = namespace
         self.count = count
@@ -337,6 +368,7 @@ public struct WorkflowProblem: WireMessage {
         self.buildID = buildID
         self.isOfOperations = isOfOperations
         self.isOfActivities = isOfActivities
+        self.scheduleID = scheduleID
         self.workflowID = workflowID
         self.runID = runID
     }
@@ -374,11 +406,13 @@ extension WorkflowProblem: ProtobufMessage {
             buildID: try FieldReader.text(raw.pointee.build_id, "raftoral.Problem.build_id"),
             isOfOperations: raw.pointee.is_of_operations != 0,
             isOfActivities: raw.pointee.is_of_activities != 0,
+            scheduleID: try FieldReader.text(raw.pointee.schedule_id, "raftoral.Problem.schedule_id"),
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.Problem.workflow_id"),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.Problem.run_id"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.scheduleID.isEmpty { writer.text(150, self.scheduleID) }
         if self.isOfOperations { writer.varint(95, self.isOfOperations ? 1 : 0) }
         if self.isOfActivities { writer.varint(70, self.isOfActivities ? 1 : 0) }
         if !self.runID.isEmpty { writer.text(17, self.runID) }
@@ -1112,6 +1146,98 @@ extension QueuePoller: ProtobufMessage {
     }
 }
 
+/// Without a workflow id and a run id, it is for all runs of the namespace, a page at a time.
+public struct ResendCallbacksRequest: WireMessage {
+    public var namespace: String
+    public var workflowID: String
+    /// Its id, as either API has it; empty: the newest run of the workflow.
+    public var run: String
+    /// Only callbacks to this scheme, host and port; empty: all.
+    public var origin: String
+    /// They are not sent, and are no problem any more.
+    public var dismisses: Bool
+    public var pageToken: String
+
+    public init(namespace: String = "", workflowID: String = "", run: String = "", origin: String = "", dismisses: Bool = false, pageToken: String = "") {
+        self.namespace = namespace
+        self.workflowID = workflowID
+        self.run = run
+        self.origin = origin
+        self.dismisses = dismisses
+        self.pageToken = pageToken
+    }
+}
+
+extension ResendCallbacksRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ResendCallbacksRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__resend_callbacks_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ResendCallbacksRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__resend_callbacks_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ResendCallbacksRequest.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.ResendCallbacksRequest.workflow_id"),
+            run: try FieldReader.text(raw.pointee.run, "raftoral.ResendCallbacksRequest.run"),
+            origin: try FieldReader.text(raw.pointee.origin, "raftoral.ResendCallbacksRequest.origin"),
+            dismisses: raw.pointee.dismisses != 0,
+            pageToken: try FieldReader.text(raw.pointee.page_token, "raftoral.ResendCallbacksRequest.page_token"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.pageToken.isEmpty { writer.text(6, self.pageToken) }
+        if self.dismisses { writer.varint(5, self.dismisses ? 1 : 0) }
+        if !self.origin.isEmpty { writer.text(4, self.origin) }
+        if !self.run.isEmpty { writer.text(3, self.run) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct ResendCallbacksResponse: WireMessage {
+    /// Of callbacks.
+    public var count: UInt64
+    /// Empty: no run is left.
+    public var nextPageToken: String
+
+    public init(count: UInt64 = 0, nextPageToken: String = "") {
+        self.count = count
+        self.nextPageToken = nextPageToken
+    }
+}
+
+extension ResendCallbacksResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__ResendCallbacksResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__resend_callbacks_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ResendCallbacksResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__resend_callbacks_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            count: raw.pointee.count,
+            nextPageToken: try FieldReader.text(raw.pointee.next_page_token, "raftoral.ResendCallbacksResponse.next_page_token"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.nextPageToken.isEmpty { writer.text(2, self.nextPageToken) }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
+    }
+}
+
 public struct GetPollersRequest: WireMessage {
     /// Whose queues come with their pollers and rates; empty: none.
     public var detailedNamespace: String
@@ -1361,6 +1487,7 @@ public enum DiagnosisServicePath {
     public static let getOverview = "/raftoral.DiagnosisService/GetOverview"
     public static let getWaits = "/raftoral.DiagnosisService/GetWaits"
     public static let listQueues = "/raftoral.DiagnosisService/ListQueues"
+    public static let resendCallbacks = "/raftoral.DiagnosisService/ResendCallbacks"
     public static let getPollers = "/raftoral.DiagnosisService/GetPollers"
     public static let getNodeReport = "/raftoral.DiagnosisService/GetNodeReport"
 }
@@ -1380,6 +1507,12 @@ extension GetWaitsRequest: MethodRequest {
 extension ListQueuesRequest: MethodRequest {
     package typealias Answer = ListQueuesResponse
     package static var methodPath: String { DiagnosisServicePath.listQueues }
+    package var requestedNamespace: String { namespace }
+}
+
+extension ResendCallbacksRequest: MethodRequest {
+    package typealias Answer = ResendCallbacksResponse
+    package static var methodPath: String { DiagnosisServicePath.resendCallbacks }
     package var requestedNamespace: String { namespace }
 }
 

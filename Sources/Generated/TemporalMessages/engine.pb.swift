@@ -137,6 +137,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case endNexusAttempt(ExecutionCommand.EndNexusAttempt)
     /// Likewise.
     case completeOperation(ExecutionCommand.CompleteOperation)
+    /// This one from protocol level 8 on.
+    case resendCallbacks(ExecutionCommand.ResendCallbacks)
     /// Likewise.
     case startStandaloneActivity(ExecutionCommand.StartStandaloneActivity)
     /// Likewise.
@@ -227,6 +229,7 @@ extension ExecutionCommand: ProtobufMessage {
         case 81: self = .deleteEndpoint(try FieldReader.present(raw.pointee.delete_endpoint, "raftoral.engine.ExecutionCommand.delete_endpoint"))
         case 82: self = .endNexusAttempt(try FieldReader.present(raw.pointee.end_nexus_attempt, "raftoral.engine.ExecutionCommand.end_nexus_attempt"))
         case 83: self = .completeOperation(try FieldReader.present(raw.pointee.complete_operation, "raftoral.engine.ExecutionCommand.complete_operation"))
+        case 150: self = .resendCallbacks(try FieldReader.present(raw.pointee.resend_callbacks, "raftoral.engine.ExecutionCommand.resend_callbacks"))
         case 70: self = .startStandaloneActivity(try FieldReader.present(raw.pointee.start_standalone_activity, "raftoral.engine.ExecutionCommand.start_standalone_activity"))
         case 71: self = .cancelStandaloneActivity(try FieldReader.present(raw.pointee.cancel_standalone_activity, "raftoral.engine.ExecutionCommand.cancel_standalone_activity"))
         case 72: self = .terminateStandaloneActivity(try FieldReader.present(raw.pointee.terminate_standalone_activity, "raftoral.engine.ExecutionCommand.terminate_standalone_activity"))
@@ -246,6 +249,7 @@ extension ExecutionCommand: ProtobufMessage {
 
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .resendCallbacks(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(150, since: mark) }
         case .deleteStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(113, since: mark) }
         case .terminateStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(112, since: mark) }
         case .cancelStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(111, since: mark) }

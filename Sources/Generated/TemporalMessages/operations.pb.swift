@@ -191,6 +191,41 @@ extension ExecutionCommand.CompleteOperation: ProtobufMapped {
     }
 }
 
+extension ExecutionCommand {
+    /// The callbacks of the run that were given up begin again with their first attempt. From protocol level 8 on.
+    public struct ResendCallbacks: Equatable, Sendable {
+        public var run: LogIndex
+        /// Empty: to any URL.
+        public var origin: String
+        /// Instead, they are no problem any more.
+        public var dismisses: Bool
+
+        public init(run: LogIndex = 0, origin: String = "", dismisses: Bool = false) {
+            self.run = run
+            self.origin = origin
+            self.dismisses = dismisses
+        }
+    }
+}
+
+extension ExecutionCommand.ResendCallbacks: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ResendCallbacks
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__resend_callbacks__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ResendCallbacks.run"),
+            origin: try FieldReader.text(raw.pointee.origin, "raftoral.engine.ResendCallbacks.origin"),
+            dismisses: raw.pointee.dismisses != 0)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.dismisses { writer.varint(3, self.dismisses ? 1 : 0) }
+        if !self.origin.isEmpty { writer.text(2, self.origin) }
+        if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+    }
+}
+
 /// What an attempt or a callback says about an operation.
 public struct NexusOutcome: ComparedByEncoding {
     public var kind: NexusOutcomeKind
@@ -202,13 +237,16 @@ public struct NexusOutcome: ComparedByEncoding {
     public var links: [[UInt8]]
     /// Of the handler, if a callback says so.
     public var startedMilliseconds: Int64
+    /// That a server has asked for; from protocol level 8 on.
+    public var retryAfterMilliseconds: Int64
 
-    public init(kind: NexusOutcomeKind = .completed, content: [UInt8] = [], token: String = "", links: [[UInt8]] = [], startedMilliseconds: Int64 = 0) {
+    public init(kind: NexusOutcomeKind = .completed, content: [UInt8] = [], token: String = "", links: [[UInt8]] = [], startedMilliseconds: Int64 = 0, retryAfterMilliseconds: Int64 = 0) {
         self.kind = kind
         self.content = content
         self.token = token
         self.links = links
         self.startedMilliseconds = startedMilliseconds
+        self.retryAfterMilliseconds = retryAfterMilliseconds
     }
 }
 
@@ -231,10 +269,12 @@ extension NexusOutcome: ProtobufMessage {
             content: FieldReader.bytes(raw.pointee.content),
             token: try FieldReader.text(raw.pointee.token, "raftoral.engine.NexusOutcome.token"),
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
-            startedMilliseconds: raw.pointee.started_milliseconds)
+            startedMilliseconds: raw.pointee.started_milliseconds,
+            retryAfterMilliseconds: raw.pointee.retry_after_milliseconds)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.retryAfterMilliseconds != 0 { writer.varint(150, UInt64(truncatingIfNeeded: self.retryAfterMilliseconds)) }
         if self.startedMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
         for element in self.links.reversed() { writer.bytes(4, element) }
         if !self.token.isEmpty { writer.text(3, self.token) }
@@ -459,8 +499,10 @@ public struct PendingCallback: ComparedByEncoding {
     public var updateID: String
     /// That has completed the update; 0: none has.
     public var outcomeEventID: Int64
+    /// It was given up, and an operator has accepted that.
+    public var isDismissed: Bool
 
-    public init(callback: Temporal.Callback, requestID: String = "", registeredMilliseconds: Int64 = 0, state: Temporal.CallbackState = .unspecified, attempts: NexusAttempts, caller: OperationReference? = nil, isAttached: Bool = false, byteCount: Int64 = 0, updateID: String = "", outcomeEventID: Int64 = 0) {
+    public init(callback: Temporal.Callback, requestID: String = "", registeredMilliseconds: Int64 = 0, state: Temporal.CallbackState = .unspecified, attempts: NexusAttempts, caller: OperationReference? = nil, isAttached: Bool = false, byteCount: Int64 = 0, updateID: String = "", outcomeEventID: Int64 = 0, isDismissed: Bool = false) {
         self.callback = callback
         self.requestID = requestID
         self.registeredMilliseconds = registeredMilliseconds
@@ -471,6 +513,7 @@ public struct PendingCallback: ComparedByEncoding {
         self.byteCount = byteCount
         self.updateID = updateID
         self.outcomeEventID = outcomeEventID
+        self.isDismissed = isDismissed
     }
 }
 
@@ -498,10 +541,12 @@ extension PendingCallback: ProtobufMessage {
             isAttached: raw.pointee.is_attached != 0,
             byteCount: raw.pointee.byte_count,
             updateID: try FieldReader.text(raw.pointee.update_id, "raftoral.engine.PendingCallback.update_id"),
-            outcomeEventID: raw.pointee.outcome_event_id)
+            outcomeEventID: raw.pointee.outcome_event_id,
+            isDismissed: raw.pointee.is_dismissed != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.isDismissed { writer.varint(150, self.isDismissed ? 1 : 0) }
         if self.outcomeEventID != 0 { writer.varint(96, UInt64(truncatingIfNeeded: self.outcomeEventID)) }
         if !self.updateID.isEmpty { writer.text(95, self.updateID) }
         if self.byteCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.byteCount)) }

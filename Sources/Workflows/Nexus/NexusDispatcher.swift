@@ -235,7 +235,7 @@ package final class NexusDispatcher: GroupService {
             return body(task)
         }
         let operation = run?.state.operations.first { $0.scheduledEventID == open.position.scheduledEventID }
-        guard let run, var operation, let due = operation.dueAttempt else {
+        guard let run, var operation, let due = run.dueAttempt(of: operation) else {
             close(open)
             return body(nil)
         }

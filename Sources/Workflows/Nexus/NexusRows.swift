@@ -70,7 +70,7 @@ extension Execution {
 
     private var operationRows: [NexusRow] {
         state.operations.compactMap { operation in
-            operation.dueAttempt.map {
+            dueAttempt(of: operation).map {
                 NexusRow(
                     lane: .init(namespace: state.namespace, endpoint: UTF8Key(operation.endpointKey)),
                     position: TaskPosition(

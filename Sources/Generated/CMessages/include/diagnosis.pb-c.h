@@ -32,6 +32,8 @@ typedef struct Raftoral__ListQueuesRequest Raftoral__ListQueuesRequest;
 typedef struct Raftoral__ListQueuesResponse Raftoral__ListQueuesResponse;
 typedef struct Raftoral__QueueReport Raftoral__QueueReport;
 typedef struct Raftoral__QueuePoller Raftoral__QueuePoller;
+typedef struct Raftoral__ResendCallbacksRequest Raftoral__ResendCallbacksRequest;
+typedef struct Raftoral__ResendCallbacksResponse Raftoral__ResendCallbacksResponse;
 typedef struct Raftoral__GetPollersRequest Raftoral__GetPollersRequest;
 typedef struct Raftoral__GetPollersResponse Raftoral__GetPollersResponse;
 typedef struct Raftoral__PolledQueue Raftoral__PolledQueue;
@@ -70,6 +72,37 @@ typedef enum _Raftoral__WaitReason {
    * nobody takes such an attempt
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_NO_HANDLER = 81,
+  /*
+   * only a message can wake the run, and it may get no further signal, or no further update
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_MESSAGE_LIMIT = 150,
+  /*
+   * Only of problems.
+   */
+  /*
+   * callbacks to URLs that were given up
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_CALLBACK_LOST = 151,
+  /*
+   * a schedule that starts nothing
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_SCHEDULE_STOPPED = 152,
+  /*
+   * runs that hold all slots of a limit, and wait for children that wait for a limit
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_DEADLOCK = 153,
+  /*
+   * a jump in the failed runs of a type
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_RUNS_FAIL = 154,
+  /*
+   * runs that approach a limit of their history, signals or updates
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_NEAR_LIMIT = 155,
+  /*
+   * runs that the cluster has terminated for a limit
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_TERMINATED = 156,
   /*
    * Waiting normally.
    */
@@ -210,7 +243,7 @@ struct  Raftoral__GetOverviewResponse
 
 
 /*
- * Stuck runs that have one cause.
+ * Stuck runs that have one cause, or work that was never begun or was given up.
  */
 struct  Raftoral__Problem
 {
@@ -263,6 +296,10 @@ struct  Raftoral__Problem
    * its runs are activities without a workflow, and `query` is for their list
    */
   protobuf_c_boolean is_of_activities;
+  /*
+   * not empty: the problem is this schedule
+   */
+  char *schedule_id;
   char *workflow_id;
   /*
    * as Temporal's API has it
@@ -271,7 +308,7 @@ struct  Raftoral__Problem
 };
 #define RAFTORAL__PROBLEM__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__problem__descriptor) \
-    , RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__WaitCount
@@ -571,6 +608,50 @@ struct  Raftoral__QueuePoller
 #define RAFTORAL__QUEUE_POLLER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__queue_poller__descriptor) \
     , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * Without a workflow id and a run id, it is for all runs of the namespace, a page at a time.
+ */
+struct  Raftoral__ResendCallbacksRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *workflow_id;
+  /*
+   * its id, as either API has it; empty: the newest run of the workflow
+   */
+  char *run;
+  /*
+   * only callbacks to this scheme, host and port; empty: all
+   */
+  char *origin;
+  /*
+   * they are not sent, and are no problem any more
+   */
+  protobuf_c_boolean dismisses;
+  char *page_token;
+};
+#define RAFTORAL__RESEND_CALLBACKS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__resend_callbacks_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__ResendCallbacksResponse
+{
+  ProtobufCMessage base;
+  /*
+   * of callbacks
+   */
+  uint64_t count;
+  /*
+   * empty: no run is left
+   */
+  char *next_page_token;
+};
+#define RAFTORAL__RESEND_CALLBACKS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__resend_callbacks_response__descriptor) \
+    , 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__GetPollersRequest
@@ -993,6 +1074,44 @@ Raftoral__QueuePoller *
 void   raftoral__queue_poller__free_unpacked
                      (Raftoral__QueuePoller *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__ResendCallbacksRequest methods */
+void   raftoral__resend_callbacks_request__init
+                     (Raftoral__ResendCallbacksRequest         *message);
+size_t raftoral__resend_callbacks_request__get_packed_size
+                     (const Raftoral__ResendCallbacksRequest   *message);
+size_t raftoral__resend_callbacks_request__pack
+                     (const Raftoral__ResendCallbacksRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__resend_callbacks_request__pack_to_buffer
+                     (const Raftoral__ResendCallbacksRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ResendCallbacksRequest *
+       raftoral__resend_callbacks_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__resend_callbacks_request__free_unpacked
+                     (Raftoral__ResendCallbacksRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ResendCallbacksResponse methods */
+void   raftoral__resend_callbacks_response__init
+                     (Raftoral__ResendCallbacksResponse         *message);
+size_t raftoral__resend_callbacks_response__get_packed_size
+                     (const Raftoral__ResendCallbacksResponse   *message);
+size_t raftoral__resend_callbacks_response__pack
+                     (const Raftoral__ResendCallbacksResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__resend_callbacks_response__pack_to_buffer
+                     (const Raftoral__ResendCallbacksResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ResendCallbacksResponse *
+       raftoral__resend_callbacks_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__resend_callbacks_response__free_unpacked
+                     (Raftoral__ResendCallbacksResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__GetPollersRequest methods */
 void   raftoral__get_pollers_request__init
                      (Raftoral__GetPollersRequest         *message);
@@ -1160,6 +1279,12 @@ typedef void (*Raftoral__QueueReport_Closure)
 typedef void (*Raftoral__QueuePoller_Closure)
                  (const Raftoral__QueuePoller *message,
                   void *closure_data);
+typedef void (*Raftoral__ResendCallbacksRequest_Closure)
+                 (const Raftoral__ResendCallbacksRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__ResendCallbacksResponse_Closure)
+                 (const Raftoral__ResendCallbacksResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__GetPollersRequest_Closure)
                  (const Raftoral__GetPollersRequest *message,
                   void *closure_data);
@@ -1197,6 +1322,10 @@ struct Raftoral__DiagnosisService_Service
                       const Raftoral__ListQueuesRequest *input,
                       Raftoral__ListQueuesResponse_Closure closure,
                       void *closure_data);
+  void (*resend_callbacks)(Raftoral__DiagnosisService_Service *service,
+                           const Raftoral__ResendCallbacksRequest *input,
+                           Raftoral__ResendCallbacksResponse_Closure closure,
+                           void *closure_data);
   void (*get_pollers)(Raftoral__DiagnosisService_Service *service,
                       const Raftoral__GetPollersRequest *input,
                       Raftoral__GetPollersResponse_Closure closure,
@@ -1216,6 +1345,7 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
       function_prefix__ ## get_overview,\
       function_prefix__ ## get_waits,\
       function_prefix__ ## list_queues,\
+      function_prefix__ ## resend_callbacks,\
       function_prefix__ ## get_pollers,\
       function_prefix__ ## get_node_report  }
 void raftoral__diagnosis_service__get_overview(ProtobufCService *service,
@@ -1230,6 +1360,10 @@ void raftoral__diagnosis_service__list_queues(ProtobufCService *service,
                                               const Raftoral__ListQueuesRequest *input,
                                               Raftoral__ListQueuesResponse_Closure closure,
                                               void *closure_data);
+void raftoral__diagnosis_service__resend_callbacks(ProtobufCService *service,
+                                                   const Raftoral__ResendCallbacksRequest *input,
+                                                   Raftoral__ResendCallbacksResponse_Closure closure,
+                                                   void *closure_data);
 void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
                                               const Raftoral__GetPollersRequest *input,
                                               Raftoral__GetPollersResponse_Closure closure,
@@ -1260,6 +1394,8 @@ extern const ProtobufCMessageDescriptor raftoral__list_queues_request__descripto
 extern const ProtobufCMessageDescriptor raftoral__list_queues_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__queue_report__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__queue_poller__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__resend_callbacks_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__resend_callbacks_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_pollers_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_pollers_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__polled_queue__descriptor;

@@ -23,6 +23,7 @@ typedef struct Raftoral__Engine__PutEndpoint Raftoral__Engine__PutEndpoint;
 typedef struct Raftoral__Engine__DeleteEndpoint Raftoral__Engine__DeleteEndpoint;
 typedef struct Raftoral__Engine__EndNexusAttempt Raftoral__Engine__EndNexusAttempt;
 typedef struct Raftoral__Engine__CompleteOperation Raftoral__Engine__CompleteOperation;
+typedef struct Raftoral__Engine__ResendCallbacks Raftoral__Engine__ResendCallbacks;
 typedef struct Raftoral__Engine__NexusOutcome Raftoral__Engine__NexusOutcome;
 typedef struct Raftoral__Engine__NexusAttempts Raftoral__Engine__NexusAttempts;
 typedef struct Raftoral__Engine__PendingOperation Raftoral__Engine__PendingOperation;
@@ -128,6 +129,27 @@ struct  Raftoral__Engine__CompleteOperation
 
 
 /*
+ * The callbacks of the run that were given up begin again with their first attempt. From protocol level 8 on.
+ */
+struct  Raftoral__Engine__ResendCallbacks
+{
+  ProtobufCMessage base;
+  uint64_t run;
+  /*
+   * empty: to any URL
+   */
+  char *origin;
+  /*
+   * instead, they are no problem any more
+   */
+  protobuf_c_boolean dismisses;
+};
+#define RAFTORAL__ENGINE__RESEND_CALLBACKS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__resend_callbacks__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
  * What an attempt or a callback says about an operation.
  */
 struct  Raftoral__Engine__NexusOutcome
@@ -151,10 +173,14 @@ struct  Raftoral__Engine__NexusOutcome
    * of the handler, if a callback says so
    */
   int64_t started_milliseconds;
+  /*
+   * that a server has asked for; from protocol level 8 on
+   */
+  int64_t retry_after_milliseconds;
 };
 #define RAFTORAL__ENGINE__NEXUS_OUTCOME__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__nexus_outcome__descriptor) \
-    , RAFTORAL__ENGINE__NEXUS_OUTCOME_KIND__NEXUS_OUTCOME_KIND_COMPLETED, {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0 }
+    , RAFTORAL__ENGINE__NEXUS_OUTCOME_KIND__NEXUS_OUTCOME_KIND_COMPLETED, {0,NULL}, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
 
 
 /*
@@ -277,10 +303,14 @@ struct  Raftoral__Engine__PendingCallback
    * that has completed the update; 0: none has
    */
   int64_t outcome_event_id;
+  /*
+   * it was given up, and an operator has accepted that
+   */
+  protobuf_c_boolean is_dismissed;
 };
 #define RAFTORAL__ENGINE__PENDING_CALLBACK__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_callback__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_UNSPECIFIED, NULL, NULL, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , NULL, (char *)protobuf_c_empty_string, 0, TEMPORAL__API__ENUMS__V1__CALLBACK_STATE__CALLBACK_STATE_UNSPECIFIED, NULL, NULL, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /*
@@ -379,6 +409,25 @@ Raftoral__Engine__CompleteOperation *
                       const uint8_t       *data);
 void   raftoral__engine__complete_operation__free_unpacked
                      (Raftoral__Engine__CompleteOperation *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ResendCallbacks methods */
+void   raftoral__engine__resend_callbacks__init
+                     (Raftoral__Engine__ResendCallbacks         *message);
+size_t raftoral__engine__resend_callbacks__get_packed_size
+                     (const Raftoral__Engine__ResendCallbacks   *message);
+size_t raftoral__engine__resend_callbacks__pack
+                     (const Raftoral__Engine__ResendCallbacks   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__resend_callbacks__pack_to_buffer
+                     (const Raftoral__Engine__ResendCallbacks   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ResendCallbacks *
+       raftoral__engine__resend_callbacks__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__resend_callbacks__free_unpacked
+                     (Raftoral__Engine__ResendCallbacks *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__NexusOutcome methods */
 void   raftoral__engine__nexus_outcome__init
@@ -527,6 +576,9 @@ typedef void (*Raftoral__Engine__EndNexusAttempt_Closure)
 typedef void (*Raftoral__Engine__CompleteOperation_Closure)
                  (const Raftoral__Engine__CompleteOperation *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ResendCallbacks_Closure)
+                 (const Raftoral__Engine__ResendCallbacks *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__NexusOutcome_Closure)
                  (const Raftoral__Engine__NexusOutcome *message,
                   void *closure_data);
@@ -559,6 +611,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__put_endpoint__descript
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_endpoint__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_nexus_attempt__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__complete_operation__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__resend_callbacks__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__nexus_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__nexus_attempts__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_operation__descriptor;

@@ -17,19 +17,25 @@ struct RestoreCommand: ParsableCommand {
     var dataDirectory: String
     @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
     var address: HostPort
+    @Flag(help: "Pause all schedules, so that they start nothing until you unpause them.") var pauseSchedules = false
 
     func run() throws {
         try OfflineCommand.run { loop throws(NodeError) in
+            var pausedCount = 0
             let outcome = try await ClusterRestore.restore(
                 from, into: dataDirectory, address: address, machines: Node.machines { Console.error($0) },
                 disk: FileDisk(),
                 work: loop.work,
-                randomSeed: .random(in: .min ... .max), report: { Console.error($0) })
+                randomSeed: .random(in: .min ... .max), report: { Console.error($0) },
+                amend: { if pauseSchedules { pausedCount = Node.pauseSchedules(in: $0) } })
             let new = outcome.identity
             Console.out(
                 "✓ \(dataDirectory) is node \(new.nodeID) of the new cluster \(new.clusterID), with "
                     + "\(outcome.counts.runs) runs and \(outcome.counts.variables) variables of cluster "
                     + outcome.info.clusterID)
+            if pauseSchedules {
+                Console.out("  Schedules paused: \(pausedCount). Let each continue with: raftoral schedule unpause ID")
+            }
             Console.out("  Start it: raftoral --address \(address) --data-dir \(dataDirectory)")
             Console.out("  Then let others join: raftoral --address … --peers \(address), with empty data directories")
             return nil

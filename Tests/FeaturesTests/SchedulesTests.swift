@@ -59,7 +59,7 @@ private final class Bench {
         guard let due = schedules.deadlines.first, due.milliseconds <= now * 1_000, let schedule = schedules[due.number]
         else { return nil }
         let target = schedule.nextTarget(
-            at: now * 1_000, schedule.definition, engine.zones, capacity: schedules.bufferCapacity)
+            at: now * 1_000, schedule.definition, engine.zones, engine.rules, capacity: schedules.bufferCapacity)
         return .advanceSchedule(.init(scheduleID: schedule.id, workflowID: target, runID: "run-\(entryCount)"))
     }
 
@@ -247,7 +247,7 @@ final class SchedulesTests: XCTestCase {
         bench.leap(to: day + day / 2)
         offer("2026a", hours: 1)
         bench.leap(to: 3 * day)
-        XCTAssertEqual(bench.times, [7 * 3_600, day + 7 * 3_600, 2 * day + 8 * 3_600])
+        XCTAssertEqual(bench.times, [Int64(7 * 3_600), day + 7 * 3_600, 2 * day + 8 * 3_600])
     }
 
     func test_schedulesHaveABoundedSizeAndGoWithTheirNamespace() throws {
@@ -275,10 +275,10 @@ final class SchedulesTests: XCTestCase {
         guard case .refused(.invalid) = bench.apply(start) else { return XCTFail("the zone is not known yet") }
         bench.apply(.timeZone(.init(rules: try systemZone("Asia/Tokyo"))))
         bench.apply(start)
-        XCTAssertEqual(bench.engine.cache.runs.map(\.state.executionMilliseconds), [3 * 3_600_000])
+        XCTAssertEqual(bench.engine.cache.runs.map(\.state.executionMilliseconds), [10_800_000])
         bench.now = 3 * 3_600
         bench.apply(.advance(.init(run: bench.engine.cache.runs[0].id.index)))
         try bench.complete()
-        XCTAssertEqual(bench.engine.cache.runs.map(\.state.executionMilliseconds), [3 * 3_600_000, 27 * 3_600_000])
+        XCTAssertEqual(bench.engine.cache.runs.map(\.state.executionMilliseconds), [10_800_000, 97_200_000])
     }
 }

@@ -12,10 +12,11 @@ public enum ClusterRestore {
     }
 
     /// After a failure or a crash the directory is one that nobody has used, and this can be tried again. Reading blocks.
+    /// - Parameter amend: may change the state of the backup before it becomes that of the new cluster.
     package static func restore(
         _ file: String, into path: String, address: HostPort, machines: StateMachines, disk: any Disk, work: any Work,
         randomSeed: UInt64,
-        limits: Limits = Limits(), report: (String) -> Void = { _ in }
+        limits: Limits = Limits(), report: (String) -> Void = { _ in }, amend: (any StateMachine) -> Void = { _ in }
     ) async throws(NodeError) -> Outcome {
         let directory = try onStorage { () throws(StorageError) in try DataDirectory.open(path, disk: disk) }
         defer { directory.close() }
@@ -42,6 +43,7 @@ public enum ClusterRestore {
             let (new, members) = NewCluster.successor(
                 of: old, address: address, &random)
         else { throw .cannotUseBackup(file: file, reason: "its cluster has other groups, or all node ids are spent") }
+        amend(machine)
         let head = state.head.metadata
         let cluster = NewCluster(
             identity: new,

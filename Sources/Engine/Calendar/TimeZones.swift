@@ -50,15 +50,40 @@ extension TimeZoneRules {
         return (Int64(offsetSeconds[place]), place < changeSeconds.count ? changeSeconds[place] : .max)
     }
 
-    /// The first time from `start` on whose local time matches. A local time that is skipped never does; a repeated one does twice.
+    /// The first time from `start` on whose local time matches.
+    /// - Parameter isOnce: as in cron(8), a repeated local time matches only the first time, and a skipped one at the end of the gap.
+    ///   Otherwise the one matches twice, and the other never.
     /// - Parameter match: the first local time that matches, from the given one on. That one is never negative.
-    package func firstTime(from start: Int64, _ match: (Int64) -> Int64?) -> Int64? {
+    package func firstTime(from start: Int64, isOnce: Bool, _ match: (Int64) -> Int64?) -> Int64? {
+        if isOnce {
+            return match(max(0, latestLocalTime(before: start) + 1)).map { firstTime(reaching: $0, from: start) }
+        }
         var time = start
         while true {
             let (offset, end) = period(at: time)
             if let local = match(max(0, time + offset)), local - offset < end { return local - offset }
             guard end < .max, let later = match(max(0, end - Self.widestOffset)) else { return nil }
             time = max(end, later - Self.widestOffset)
+        }
+    }
+
+    /// The latest local time that clocks have shown before `start`. They may have been set back since.
+    private func latestLocalTime(before start: Int64) -> Int64 {
+        var (time, latest) = (start - 2 * Self.widestOffset, Int64.min)
+        while time < start {
+            let (offset, end) = period(at: time)
+            (time, latest) = (end, max(latest, min(end, start) - 1 + offset))
+        }
+        return latest
+    }
+
+    /// When clocks first show this local time, or a later one.
+    private func firstTime(reaching local: Int64, from start: Int64) -> Int64 {
+        var time = max(start, local - Self.widestOffset)
+        while true {
+            let (offset, end) = period(at: time)
+            if local - offset < end { return max(time, local - offset) }
+            time = end
         }
     }
 

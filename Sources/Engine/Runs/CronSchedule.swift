@@ -113,8 +113,15 @@ public struct CronSchedule: Equatable, Sendable {
     /// The first time after `milliseconds`. Nil: there is none in eight years.
     /// - Parameter start: of the last run, from which intervals count.
     public func next(after milliseconds: Int64, from start: Int64? = nil) -> Int64? {
-        guard let zone, case .fields = kind else { return nextInUTC(after: milliseconds, from: start) }
-        let seconds = zone.firstTime(from: milliseconds / 1_000 + 1) { local in
+        next(after: milliseconds, from: start, .newest)
+    }
+
+    package func next(after milliseconds: Int64, from start: Int64?, _ rules: Rules) -> Int64? {
+        guard let zone, case .fields(_, let hours, _, _, _) = kind else {
+            return nextInUTC(after: milliseconds, from: start)
+        }
+        let isOnce = rules.takesLocalTimesOnce && hours.count < 24
+        let seconds = zone.firstTime(from: milliseconds / 1_000 + 1, isOnce: isOnce) { local in
             nextInUTC(after: local * 1_000 - 1, from: nil).map { $0 / 1_000 }
         }
         return seconds.map { $0 * 1_000 }

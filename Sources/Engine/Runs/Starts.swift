@@ -128,7 +128,7 @@ extension ExecutionMachine {
         }
         var delay = start.request.workflowStartDelay.milliseconds
         if let schedule = CronSchedule(start.request.cronSchedule, zones: zones) {
-            delay = (schedule.next(after: change.now) ?? change.now) - change.now
+            delay = (schedule.next(after: change.now, from: nil, rules) ?? change.now) - change.now
         }
         let timeout = start.request.workflowExecutionTimeout.milliseconds
         let mayBeEager =

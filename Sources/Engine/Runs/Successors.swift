@@ -162,7 +162,7 @@ extension Execution {
 
     private func nextByCron(failure: [UInt8], result: [UInt8], _ change: borrowing Change) -> Successor? {
         guard !endsChain, let schedule = CronSchedule(request.cronSchedule, zones: change.zones),
-            let next = schedule.next(after: change.now, from: state.executionMilliseconds)
+            let next = schedule.next(after: change.now, from: state.executionMilliseconds, change.rules)
         else { return nil }
         return successor(
             request, attempt: 1, after: next - change.now, .cronSchedule, failure: failure, result: result, change)

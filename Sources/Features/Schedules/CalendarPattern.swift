@@ -30,6 +30,8 @@ struct CalendarPattern {
         return bits
     }
 
+    var hasFixedHours: Bool { hours.nonzeroBitCount < 24 }
+
     /// The first time that matches, from `start` on. It takes one step for each month.
     func first(from start: Int64) -> Int64? {
         guard let earliest = timeOfDay(from: 0) else { return nil }

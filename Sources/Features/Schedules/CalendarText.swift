@@ -1,3 +1,5 @@
+import RaftoralBase
+import RaftoralEngine
 import RaftoralTemporalMessages
 
 /// What is wrong with a specification, and where.
@@ -101,12 +103,15 @@ struct CalendarField {
         return number
     }
 
-    /// With the defaults: an end before the start is the start, and a step of 0 is 1.
+    /// With the defaults: an end of 0 is the start, and a step of 0 is 1.
     func checked(_ range: Temporal.Range) throws(SpecProblem) -> Temporal.Range {
         let full = Temporal.Range(start: range.start, end: max(range.start, range.end), step: max(range.step, 1))
         guard values.contains(full.start), values.contains(full.end) else {
             throw SpecProblem(
                 "\(full.start)-\(full.end) is not within \(values.lowerBound)-\(values.upperBound)", at: name)
+        }
+        guard range.end == 0 || range.start <= range.end else {
+            throw SpecProblem("\(range.start)-\(range.end) ends before it starts: write two ranges", at: name)
         }
         guard range.step >= 0 else { throw SpecProblem("the step \(range.step) is negative", at: name) }
         return full
@@ -114,7 +119,37 @@ struct CalendarField {
 }
 
 extension Temporal.StructuredCalendarSpec {
-    init(_ text: Temporal.CalendarSpec) throws(SpecProblem) {
+    /// Temporal's ranges have no word for `L`, the last day of the month. It becomes one calendar for each length of a month, which
+    /// every SDK can read from a description and send back in an update.
+    static func calendars(_ text: Temporal.CalendarSpec) throws(SpecProblem) -> [Self] {
+        let days = text.dayOfMonth.filter { !$0.isWhitespace }.split(separator: ",", omittingEmptySubsequences: false)
+        let others = days.filter { $0 != "L" && $0 != "l" }
+        guard others.count < days.count, !others.contains("") else { return [try Self(text)] }
+        var rest = text
+        rest.dayOfMonth = others.joined(separator: ",")
+        let calendar = try Self(rest)
+        return (others.isEmpty ? [] : [calendar]) + [31, 30, 29, 28].compactMap(calendar.onLastDay)
+    }
+
+    /// For those of its months that end with this day. Nil: there is none.
+    private func onLastDay(_ day: Int32) -> Self? {
+        func values(_ ranges: [Temporal.Range], where isKept: (Int) -> Bool) -> [Temporal.Range] {
+            let all = Set(ranges.flatMap { stride(from: Int($0.start), through: Int($0.end), by: Int($0.step)) })
+            return all.filter(isKept).ordered().map { .init(start: Int32($0), end: Int32($0), step: 1) }
+        }
+        var calendar = self
+        calendar.dayOfMonth = [.init(start: day, end: day, step: 1)]
+        calendar.month = values(month) { CivilDate(year: day == 28 ? 2_001 : 2_000, month: $0).monthDayCount == day }
+        if day == 28 {
+            let commonYears = [2_001, 2_002, 2_003, 2_100].map { Temporal.Range(start: $0, end: 2_100, step: 4) }
+            calendar.year =
+                year.isEmpty ? commonYears : values(year) { CivilDate(year: $0, month: 2).monthDayCount == 28 }
+            if calendar.year.isEmpty { return nil }
+        }
+        return calendar.month.isEmpty ? nil : calendar
+    }
+
+    private init(_ text: Temporal.CalendarSpec) throws(SpecProblem) {
         self.init(comment: text.comment)
         for field in CalendarField.all { self[keyPath: field.ranges] = try field.parse(text[keyPath: field.text]) }
     }
@@ -132,7 +167,7 @@ extension Temporal.StructuredCalendarSpec {
 /// `@daily` and the like; `@every 90m/10m`.
 struct CronString {
     enum Times {
-        case calendar(Temporal.StructuredCalendarSpec)
+        case calendars([Temporal.StructuredCalendarSpec])
         case interval(Temporal.IntervalSpec)
     }
 
@@ -167,7 +202,7 @@ struct CronString {
         let calendar = Temporal.CalendarSpec(
             second: all[0], minute: all[1], hour: all[2], dayOfMonth: all[3], month: all[4], year: all[6],
             dayOfWeek: all[5], comment: comment)
-        times = .calendar(try .init(calendar))
+        times = .calendars(try Temporal.StructuredCalendarSpec.calendars(calendar))
     }
 
     private static func duration(_ text: Substring) throws(SpecProblem) -> Temporal.Duration {

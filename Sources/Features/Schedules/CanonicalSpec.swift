@@ -15,11 +15,11 @@ extension Temporal.ScheduleSpec {
         var spec = Self(startTime: startTime, endTime: endTime, jitter: jitter, timezoneName: timezoneName)
         spec.structuredCalendar =
             try Self.each(structuredCalendar, "structured_calendar") { one throws(SpecProblem) in try one.checked() }
-            + Self.each(calendar, "calendar") { one throws(SpecProblem) in try .init(one) }
+            + Self.each(calendar, "calendar", Temporal.StructuredCalendarSpec.calendars).joined()
         spec.excludeStructuredCalendar =
             try Self.each(excludeStructuredCalendar, "exclude_structured_calendar") { one throws(SpecProblem) in
                 try one.checked()
-            } + Self.each(excludeCalendar, "exclude_calendar") { one throws(SpecProblem) in try .init(one) }
+            } + Self.each(excludeCalendar, "exclude_calendar", Temporal.StructuredCalendarSpec.calendars).joined()
         spec.interval = try Self.each(interval, "interval") { one throws(SpecProblem) in try one.checked() }
         var cronZone: String?
         _ = try Self.each(cronString, "cron_string") { text throws(SpecProblem) in
@@ -30,7 +30,7 @@ extension Temporal.ScheduleSpec {
             }
             cronZone = cron.zone
             switch cron.times {
-            case .calendar(let calendar): spec.structuredCalendar.append(calendar)
+            case .calendars(let calendars): spec.structuredCalendar += calendars
             case .interval(let interval): spec.interval.append(try interval.checked())
             }
         }

@@ -22,25 +22,30 @@ struct Schedule: Equatable, Sendable {
 
     var byteCount: Int {
         let runs = progress.recent.reduce(0) { $0 + 250 + ($1.startWorkflowResult?.workflowID.utf8.count ?? 0) }
-        let lists = 32 * (progress.buffer.count + progress.backfills.count) + 8 * progress.requestHashes.count
+        let lists =
+            32 * (progress.buffer.count + progress.backfills.count + progress.pauses.count) + 8
+            * progress.requestHashes.count
         let texts = id.utf8.count + progress.state.notes.utf8.count
         return Self.overheadByteCount + storedDefinition.count + outcome.byteCount + runs + lists + texts
     }
 
-    func times(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones) -> ScheduleTimes {
-        ScheduleTimes(spec, zones: zones, name: "\(namespace)/\(id)")
+    func times(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones, _ rules: Rules) -> ScheduleTimes {
+        ScheduleTimes(spec, zones: zones, rules: rules, name: "\(namespace)/\(id)")
     }
 
     /// The workflow that an entry has to name for the next operation. Without one it is the running one, which is then looked at.
     func target(_ definition: ScheduleDefinition) -> String {
         guard case .start(let place) = progress.operation else { return progress.running?.workflowID ?? "" }
-        return progress.policies.workflowID(
-            prefix: definition.action.workflowID, at: progress.buffer[place].nominalSeconds)
+        let action = progress.buffer[place]
+        let usual = progress.policies.workflowID(prefix: definition.action.workflowID, at: action.nominalSeconds)
+        return action.suffix == 0 || progress.policies.keepOriginalWorkflowID ? usual : "\(usual)-\(action.suffix)"
     }
 
     /// Tries an entry on a copy, to learn which workflow it will need.
-    func nextTarget(at now: Int64, _ definition: ScheduleDefinition, _ zones: TimeZones, capacity: Int) -> String {
-        var (copy, times) = (self, times(definition.spec, zones))
+    func nextTarget(at now: Int64, _ definition: ScheduleDefinition, _ zones: TimeZones, _ rules: Rules, capacity: Int)
+        -> String
+    {
+        var (copy, times) = (self, times(definition.spec, zones, rules))
         _ = copy.progress.collect(at: now, &times, capacity: capacity)
         return copy.target(definition)
     }
@@ -71,13 +76,18 @@ struct Schedule: Equatable, Sendable {
     func identity(in namespace: String) -> String { "temporal-scheduler-\(namespace)-\(id)" }
 
     /// - Parameter now: in milliseconds.
-    func futureTimes(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones, at now: Int64, count: Int)
+    func futureTimes(_ spec: Temporal.ScheduleSpec, _ zones: TimeZones, _ rules: Rules, at now: Int64, count: Int)
         -> [Temporal.Timestamp]
     {
-        var times = times(spec, zones)
+        var times = times(spec, zones, rules)
         let left = progress.state.limitedActions ? Int(clamping: progress.state.remainingActions) : count
-        return times.list(after: progress.isActive ? progress.cursorSeconds : now / 1_000, count: min(count, left))
-            .times
+        guard progress.isActive else { return times.list(after: now / 1_000, count: min(count, left)).times }
+        var (found, cursor): ([Temporal.Timestamp], Int64) = ([], progress.cursorSeconds)
+        for pause in progress.pauses + [PastPause(afterSeconds: .max)] {
+            found += times.list(after: cursor, through: pause.afterSeconds, count: min(count, left) - found.count).times
+            cursor = max(cursor, pause.throughSeconds)
+        }
+        return found
     }
 }
 

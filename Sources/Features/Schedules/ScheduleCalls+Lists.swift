@@ -22,7 +22,7 @@ extension ScheduleCalls {
             return call.fail(
                 .invalidArgument, "next_page_token is not from a list of this cluster: begin again without a token")
         }
-        let now = milliseconds
+        let (now, rules) = (milliseconds, workflows.engine.rules)
         search(request.query, in: request.namespaceName, for: call) { database, matches, zones throws(StorageError) in
             let rows = try database.prepare(
                 sql: """
@@ -39,7 +39,7 @@ extension ScheduleCalls {
                 guard let schedule = try? ScheduleTables.schedule(rows) else {
                     throw .damaged(file: database.path, offset: 0, reason: "a schedule cannot be read")
                 }
-                let entry = Self.entry(of: schedule, zones, at: now)
+                let entry = Self.entry(of: schedule, zones, rules, at: now)
                 page.schedules.append(entry)
                 (byteCount, last) = (byteCount + entry.encoded().count, rows.integer(0))
             }
@@ -54,12 +54,14 @@ extension ScheduleCalls {
         }
     }
 
-    private static func entry(of schedule: Schedule, _ zones: TimeZones, at now: Int64) -> Temporal.ScheduleListEntry {
+    private static func entry(of schedule: Schedule, _ zones: TimeZones, _ rules: Rules, at now: Int64)
+        -> Temporal.ScheduleListEntry
+    {
         let (definition, progress) = (schedule.definition, schedule.progress)
         let info = Temporal.ScheduleListInfo(
             spec: definition.spec, workflowType: definition.action.workflowType, notes: progress.state.notes,
             paused: progress.state.paused, recentActions: progress.recent.suffix(listedActionCount),
-            futureActionTimes: schedule.futureTimes(definition.spec, zones, at: now, count: listedActionCount))
+            futureActionTimes: schedule.futureTimes(definition.spec, zones, rules, at: now, count: listedActionCount))
         return .init(
             scheduleID: schedule.id, memo: definition.memo ?? .init(), searchAttributes: definition.shownAttributes,
             info: info)
@@ -87,11 +89,39 @@ extension ScheduleCalls {
                 return call.fail(.invalidArgument, error.message)
             }
             let (number, zones) = (Int64(namespace.number), engine.zones)
-            workflows.runs.scan(for: call) { database throws(StorageError) in
-                try query(database, "r.namespace = \(number) AND \(condition.sql)", zones)
-            } completion: {
-                call.respond($0)
+            let suspects = Self.nearMisses(in: text, registered: namespace.record.searchAttributes)
+            workflows.runs.scan(for: call) { database throws(StorageError) -> Result<[UInt8], FilterProblem> in
+                // Schedules may have attributes that nobody has registered.
+                for (name, meant) in suspects {
+                    let users: SQL =
+                        "FROM schedules CROSS JOIN schedule_attributes USING (schedule) WHERE namespace = \(number)"
+                    guard try database.number(sql: "SELECT 1 \(users) AND name = \(.text(name)) LIMIT 1") == 0 else {
+                        continue
+                    }
+                    return .failure(
+                        .init(
+                            reason:
+                                "invalid search attribute: \(name) (did you mean \(meant)? If not, register \(name))"))
+                }
+                return .success(try query(database, "r.namespace = \(number) AND \(condition.sql)", zones))
+            } completion: { result in
+                switch result {
+                case .success(let bytes): call.respond(bytes)
+                case .failure(let problem): call.fail(.invalidArgument, problem.message)
+                }
             }
+        }
+    }
+
+    /// Of the first unknown names of the filter, those that resemble a known one.
+    private static func nearMisses(in text: String, registered: SearchAttributeTypes) -> [(String, meant: String)] {
+        let known = ["ScheduleId", ScheduleTables.pausedAttribute, "SchedulePaused"] + registered.keys.ordered()
+        let short = ["id": "ScheduleId", "paused": ScheduleTables.pausedAttribute]
+        let names = (try? FilterSyntax(text))?.root.terms.map(\.name) ?? []
+        return names.filter { !known.contains($0) }.prefix(10).compactMap { name in
+            let meant =
+                short[name.lowercased()] ?? name.closest(among: known, mistakeCountMax: min(name.utf8.count / 5, 2))
+            return meant.map { (name, $0) }
         }
     }
 
@@ -99,6 +129,7 @@ extension ScheduleCalls {
         let filter = try FilterSyntax(text)
         guard !filter.isGroupedByStatus else { throw .unsupported("'GROUP BY' clause for schedules") }
         return try Condition(filter) { name throws(FilterProblem) in
+            if let type = registered[name] { return .custom(name, type) }
             if name == "ScheduleId" { return .column(.workflowID) }
             if name == ScheduleTables.pausedAttribute || name == "SchedulePaused" {
                 return .custom(ScheduleTables.pausedAttribute, .bool)
@@ -108,7 +139,7 @@ extension ScheduleCalls {
                     "schedules have no '\(name)': use ScheduleId, \(ScheduleTables.pausedAttribute) or their own attributes"
                 )
             }
-            return .custom(name, registered[name])
+            return .custom(name, nil)
         }
     }
 }

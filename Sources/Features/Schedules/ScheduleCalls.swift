@@ -74,12 +74,18 @@ struct ScheduleCalls {
     ) {
         workflows.group.propose(command, in: name) { result in
             guard call.succeeded(result) != nil else { return }
-            let engine = workflows.engine
-            guard let namespace = engine.namespaces[name],
-                let schedule = engine[Schedules.self]?[id, in: namespace.number],
-                schedule.progress.operation != nil
-            else { return answer() }
-            workflows.advance(schedule, at: engine.newestMilliseconds) { _ in answer() }
+            advance(id, in: name, entryCount: 2, answer)
+        }
+    }
+
+    /// A trigger takes a second entry if it ends another run first, or finds its workflow id taken.
+    private func advance(_ id: String, in name: String, entryCount: Int, _ answer: @escaping () -> Void) {
+        let engine = workflows.engine
+        guard entryCount > 0, let namespace = engine.namespaces[name],
+            let schedule = engine[Schedules.self]?[id, in: namespace.number], schedule.progress.operation != nil
+        else { return answer() }
+        workflows.advance(schedule, at: engine.newestMilliseconds) { isDone in
+            advance(id, in: name, entryCount: isDone ? entryCount - 1 : 0, answer)
         }
     }
 
@@ -133,7 +139,7 @@ struct ScheduleCalls {
         if !action.workflowID.isEmpty { start.workflowID = policies.workflowID(prefix: action.workflowID, at: 0) }
         if let problem = Validation.start(start) { return problem }
         start.shortenDurations()
-        definition.action.retryPolicy = start.retryPolicy?.filled
+        definition.action.retryPolicy = start.retryPolicy
         guard action.taskQueue?.name == Execution.functionQueue else { return nil }
         let type = action.workflowType?.name ?? ""
         guard let version = workflows.highestVersion(of: type) else {
@@ -169,7 +175,7 @@ struct ScheduleCalls {
                     ?? [],
                 recentActions: progress.recent,
                 futureActionTimes: schedule.futureTimes(
-                    definition.spec, engine.zones, at: milliseconds, count: Self.futureCount),
+                    definition.spec, engine.zones, engine.rules, at: milliseconds, count: Self.futureCount),
                 createTime: .init(milliseconds: progress.createdMilliseconds),
                 updateTime: progress.updatedMilliseconds > 0 ? .init(milliseconds: progress.updatedMilliseconds) : nil)
             let whole = Temporal.Schedule(
@@ -188,9 +194,9 @@ struct ScheduleCalls {
             return call.fail(.invalidArgument, "StartTime and EndTime are not both set on request.")
         }
         read(request.scheduleID, in: request.namespaceName, for: call) { schedule, engine in
-            let zones = engine.zones
+            let (zones, rules) = (engine.zones, engine.rules)
             workflows.runs.scan(for: call) { _ throws(StorageError) -> [Temporal.Timestamp]? in
-                var times = schedule.times(schedule.definition.spec, zones)
+                var times = schedule.times(schedule.definition.spec, zones, rules)
                 times.leftStepCount *= 200
                 let found = times.list(after: start, through: end, count: Self.matchingTimeCountMax)
                 return found.isComplete ? found.times : nil

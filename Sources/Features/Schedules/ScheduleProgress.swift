@@ -25,27 +25,51 @@ extension ScheduleProgress {
     static let restMilliseconds: Int64 = 1_000
 
     /// Whether it acts on its own.
-    var isActive: Bool { !state.paused && (!state.limitedActions || state.remainingActions > 0) }
+    var isActive: Bool { !state.paused && !isSpent }
+    /// It has started as many actions as it may.
+    var isSpent: Bool { state.limitedActions && state.remainingActions <= 0 }
+
+    /// Each time that has come, and each trigger, is in exactly one of these counts.
+    var accountedCount: Int64 { actionCount + skippedCount + missedCount + droppedCount + Int64(buffer.count) }
+
+    /// It waits for the end of the pause.
+    private func isHeld(_ action: BufferedAction) -> Bool { state.paused && (!action.isManual || action.isRestored) }
 
     var operation: Operation? {
-        if let place = buffer.firstIndex(where: { $0.overlap == .allowAll }) { return .start(place) }
-        guard let running else { return buffer.isEmpty ? nil : .start(0) }
-        if buffer.contains(where: { $0.overlap == .terminateOther }) { return .terminate(running) }
-        return !running.isCancelRequested && buffer.contains { $0.overlap == .cancelOther } ? .cancel(running) : nil
+        func first(_ overlap: Temporal.ScheduleOverlapPolicy) -> Int? {
+            buffer.firstIndex { $0.overlap == overlap && !isHeld($0) }
+        }
+        if let place = first(.allowAll) { return .start(place) }
+        guard let running else { return buffer.firstIndex { !isHeld($0) }.map(Operation.start) }
+        if first(.terminateOther) != nil { return .terminate(running) }
+        return !running.isCancelRequested && first(.cancelOther) != nil ? .cancel(running) : nil
     }
 
-    private var canBackfill: Bool {
-        guard let overlap = backfills.first?.overlap else { return false }
+    /// The place of the backfill that may add to the buffer now.
+    private var nextBackfill: Int? {
+        guard let place = backfills.firstIndex(where: { !$0.isRestored }) else { return nil }
         // The other policies keep one action at most.
-        return overlap != .bufferAll && overlap != .allowAll || buffer.count < Self.backfilledCount
+        guard [.bufferAll, .allowAll].contains(backfills[place].overlap) else { return place }
+        return buffer.count { !isHeld($0) } < Self.backfilledCount ? place : nil
     }
 
     /// Call it after each change.
     /// - Parameter rests: the change has achieved nothing, and the same again would achieve nothing, either.
-    mutating func settle(at now: Int64, rests: Bool = false) {
-        if !isActive { buffer.removeAll { !$0.isManual } }
+    mutating func settle(at now: Int64, _ rules: Rules, rests: Bool = false) {
+        if !rules.accountsForTimes {
+            if !isActive { buffer.removeAll { !$0.isManual && !$0.isRestored } }
+        } else if isSpent {
+            droppedCount += Int64(buffer.count { !$0.isManual })
+            buffer.removeAll { !$0.isManual }
+        }
+        if !isActive || nextMilliseconds == 0 && buffer.isEmpty { unblock() }
+        if !state.paused {
+            pausedMilliseconds = 0
+            for place in buffer.indices where buffer[place].isRestored { buffer[place].isRestored = false }
+            for place in backfills.indices { backfills[place].isRestored = false }
+        }
         let soonest = max(1, now + (rests ? Self.restMilliseconds : 0))
-        if operation != nil || canBackfill {
+        if operation != nil || nextBackfill != nil {
             dueMilliseconds = soonest
         } else {
             dueMilliseconds = isActive && nextMilliseconds > 0 ? max(nextMilliseconds, soonest) : 0
@@ -54,10 +78,14 @@ extension ScheduleProgress {
 
     // MARK: - Times
 
-    /// Continues with the times after `cursor`.
+    /// Continues with the times after `cursor` that are in no pause.
     mutating func seek(after cursor: Int64, _ times: inout ScheduleTimes) {
+        pauses.removeAll { $0.throughSeconds <= cursor }
         switch times.next(after: cursor) {
         case .at(let time):
+            if let pause = pauses.first(where: { $0.afterSeconds < time && time <= $0.throughSeconds }) {
+                return seek(after: pause.throughSeconds, &times)
+            }
             (cursorSeconds, nextSeconds, nextMilliseconds) = (cursor, time, times.dueMilliseconds(of: time))
         case .after(let time): (cursorSeconds, nextSeconds, nextMilliseconds) = (time, 0, (time + 1) * 1_000)
         case .never: (cursorSeconds, nextSeconds, nextMilliseconds) = (cursor, 0, 0)
@@ -68,9 +96,19 @@ extension ScheduleProgress {
     /// - Parameter capacity: of the buffer.
     /// - Parameter startingCount: of the actions that may overlap. Further ones wait behind the cursor, where none is dropped.
     mutating func collect(at now: Int64, _ times: inout ScheduleTimes, capacity: Int, startingCount: Int = 1) -> Bool {
+        var count = collectScheduled(at: now, &times, capacity: capacity, startingCount: startingCount)
+        count += collectBackfills(&times, capacity: capacity, countMax: Self.collectedCountMax - count)
+        return count > 0 || times.leftStepCount > 0
+    }
+
+    /// Returns how many times it has found.
+    @discardableResult
+    mutating func collectScheduled(at now: Int64, _ times: inout ScheduleTimes, capacity: Int, startingCount: Int)
+        -> Int
+    {
         var count = 0
-        var hasRoom: Bool { count < Self.collectedCountMax }
-        while isActive, nextMilliseconds > 0, nextMilliseconds <= now, hasRoom, times.leftStepCount > 0,
+        while isActive, nextMilliseconds > 0, nextMilliseconds <= now, count < Self.collectedCountMax,
+            times.leftStepCount > 0,
             policies.overlapPolicy != .allowAll || buffer.count(where: { $0.overlap == .allowAll }) < startingCount
         {
             if nextSeconds > 0 {
@@ -78,6 +116,7 @@ extension ScheduleProgress {
                 if now - nextMilliseconds > policies.catchupWindow.milliseconds {
                     missedCount += 1
                 } else {
+                    if times.rules.accountsForTimes { countAsBlocked(at: now) }
                     admit(
                         .init(
                             nominalSeconds: nextSeconds, dueMilliseconds: nextMilliseconds,
@@ -86,26 +125,45 @@ extension ScheduleProgress {
             }
             seek(after: max(cursorSeconds, nextSeconds), &times)
         }
-        while canBackfill, hasRoom, times.leftStepCount > 0 {
-            let backfill = backfills[0]
+        times.takenCount += Int64(count)
+        return count
+    }
+
+    /// Returns how many times it has found.
+    @discardableResult
+    mutating func collectBackfills(_ times: inout ScheduleTimes, capacity: Int, countMax: Int) -> Int {
+        var count = 0
+        while let place = nextBackfill, count < countMax, times.leftStepCount > 0 {
+            let backfill = backfills[place]
             switch times.next(after: backfill.cursorSeconds) {
             case .at(let time) where time <= backfill.endSeconds:
                 count += 1
-                backfills[0].cursorSeconds = time
-                admit(
-                    .init(
-                        nominalSeconds: time, dueMilliseconds: time * 1_000, overlap: backfill.overlap, isManual: true),
-                    capacity: max(capacity, Self.backfilledCount))
-            case .after(let time) where time < backfill.endSeconds: backfills[0].cursorSeconds = time
-            default: backfills.removeFirst()
+                backfills[place].cursorSeconds = time
+                let action = BufferedAction(
+                    nominalSeconds: time, dueMilliseconds: time * 1_000, overlap: backfill.overlap, isManual: true,
+                    followsPolicy: backfill.followsPolicy)
+                admit(action, capacity: max(capacity, buffer.count(where: isHeld) + Self.backfilledCount))
+            case .after(let time) where time < backfill.endSeconds: backfills[place].cursorSeconds = time
+            default: backfills.remove(at: place)
             }
         }
-        return count > 0 || times.leftStepCount > 0
+        times.takenCount += Int64(count)
+        return count
     }
+
+    /// The next time counts as blocked until a run starts or ends. After an outage, those from before the last start do not.
+    private mutating func countAsBlocked(at now: Int64) {
+        guard nextMilliseconds > recent.last?.actualTime?.milliseconds ?? 0 else { return }
+        if blockedCount == 0 { blockedMilliseconds = now }
+        blockedCount += 1
+    }
+
+    mutating func unblock() { (blockedCount, blockedMilliseconds) = (0, 0) }
 
     /// Applies the overlap policy. An action that is about to start counts as running.
     mutating func admit(_ action: BufferedAction, capacity: Int) {
-        let aheadCount = (running == nil ? 0 : 1) + buffer.count { $0.overlap != .allowAll }
+        let aheadCount =
+            (running == nil ? 0 : 1) + buffer.count { $0.overlap != .allowAll && (!isHeld($0) || isHeld(action)) }
         switch action.overlap {
         // It leaves with the next entry.
         case .allowAll where !action.isManual: return buffer.append(action)
@@ -129,6 +187,7 @@ extension ScheduleProgress {
 
     mutating func didStart(_ action: BufferedAction, as run: Temporal.WorkflowExecution, at now: Int64) {
         actionCount += 1
+        unblock()
         if !action.isManual, state.limitedActions { state.remainingActions -= 1 }
         if action.overlap != .allowAll { running = ScheduledRun(workflowID: run.workflowID, firstRunID: run.runID) }
         if recent.count >= Self.recentCount { recent.removeFirst() }
@@ -147,11 +206,6 @@ extension ScheduleProgress {
     mutating func note(_ status: Temporal.WorkflowExecutionStatus, ofChain firstRunID: String) {
         guard let place = recent.firstIndex(where: { $0.startWorkflowResult?.runID == firstRunID }) else { return }
         recent[place].startWorkflowStatus = status
-    }
-
-    mutating func pause(_ notes: String) {
-        (state.paused, state.notes) = (true, notes)
-        revision += 1
     }
 
     // MARK: - Requests
@@ -177,17 +231,21 @@ extension ScheduleProgress {
         guard backfills.count + patch.backfillRequest.count <= Self.backfillCountMax else {
             throw .exhausted("the schedule has \(backfills.count) unfinished backfills: wait until some have ended")
         }
-        let usual = policies.overlapPolicy
+        let (usual, rules) = (policies.overlapPolicy, times.rules)
         func overlap(_ asked: Temporal.ScheduleOverlapPolicy) -> Temporal.ScheduleOverlapPolicy {
             asked == .unspecified ? usual : asked
         }
         if let trigger = patch.triggerImmediately {
             let time = trigger.scheduledTime.map { $0.scheduleSeconds * 1_000 } ?? now
             let dropped = droppedCount
-            admit(
-                .init(
-                    nominalSeconds: time / 1_000, dueMilliseconds: time, overlap: overlap(trigger.overlapPolicy),
-                    isManual: true), capacity: capacity)
+            var action = BufferedAction(
+                nominalSeconds: time / 1_000, dueMilliseconds: time, overlap: overlap(trigger.overlapPolicy),
+                isManual: true)
+            if rules.accountsForTimes {
+                (action.isTrigger, action.followsPolicy) = (true, trigger.overlapPolicy == .unspecified)
+            }
+            admit(action, capacity: capacity)
+            times.takenCount += 1
             guard droppedCount == dropped else {
                 throw .exhausted("\(buffer.count) actions of the schedule wait: trigger it when some have started")
             }
@@ -195,12 +253,15 @@ extension ScheduleProgress {
         backfills += patch.backfillRequest.map {
             PendingBackfill(
                 cursorSeconds: $0.startTime?.secondsBefore ?? 0, endSeconds: $0.endTime?.scheduleSeconds ?? 0,
-                overlap: overlap($0.overlapPolicy))
+                overlap: overlap($0.overlapPolicy),
+                followsPolicy: rules.accountsForTimes && $0.overlapPolicy == .unspecified)
         }
-        if !patch.pause.isEmpty { pause(patch.pause) }
+        if !patch.pause.isEmpty {
+            if rules.accountsForTimes { collectScheduled(at: now, &times, capacity: capacity, startingCount: 1) }
+            pause(patch.pause, at: now, rules)
+        }
         guard !patch.unpause.isEmpty else { return }
-        // Times within a pause are not made up.
-        if state.paused { seek(after: now / 1_000, &times) }
+        if state.paused { skipPause(until: now, &times) }
         (state.paused, state.notes) = (false, patch.unpause)
         revision += 1
     }

@@ -14,6 +14,9 @@ package struct ScheduleTimes {
     package static let stepCountMax = 10_000
 
     package var leftStepCount = stepCountMax
+    /// The times and triggers that the entry has taken. The schedule has to account for each.
+    var takenCount: Int64 = 0
+    let rules: Rules
     private let calendars: [CalendarPattern]
     /// What each calendar has answered last.
     private var found: [(from: Int64, time: Int64)]
@@ -25,7 +28,8 @@ package struct ScheduleTimes {
     private var hash = StableHash()
 
     /// - Parameter name: makes the jitter differ from that of other schedules.
-    package init(_ spec: Temporal.ScheduleSpec, zones: TimeZones, name: String = "") {
+    package init(_ spec: Temporal.ScheduleSpec, zones: TimeZones, rules: Rules = .newest, name: String = "") {
+        self.rules = rules
         calendars = spec.structuredCalendar.map(CalendarPattern.init)
         found = Array(repeating: (.max, .max), count: calendars.count)
         intervals = spec.interval.map { (max(1, $0.interval?.wholeSeconds ?? 0), $0.phase?.wholeSeconds ?? 0) }
@@ -54,7 +58,7 @@ package struct ScheduleTimes {
         var first = Int64.max
         for place in calendars.indices {
             if start < found[place].from || start > found[place].time {
-                let time = zone.firstTime(from: start, calendars[place].first)
+                let time = zone.firstTime(from: start, isOnce: isOnce(calendars[place]), calendars[place].first)
                 found[place] = (start, time ?? .max)
             }
             first = min(first, found[place].time)
@@ -63,11 +67,34 @@ package struct ScheduleTimes {
         return first
     }
 
-    private func endOfExclusion(at time: Int64) -> Int64? {
+    private func isOnce(_ calendar: CalendarPattern) -> Bool { rules.takesLocalTimesOnce && calendar.hasFixedHours }
+
+    /// Whether the time only stands for local times that a change of clocks has skipped, and these are excluded.
+    private mutating func replacesExcluded(_ time: Int64) -> Bool {
+        let (start, end) = (time + zone.period(at: time - 1).offset, time + zone.period(at: time).offset)
+        guard rules.takesLocalTimesOnce, 0 <= start, start < end,
+            !intervals.contains(where: { (time - $0.phase) % $0.length == 0 })
+        else { return false }
+        // The bound is its own, so that the answer does not depend on what the entry has searched before.
+        var stepCount = 0
+        defer { leftStepCount -= stepCount }
+        for calendar in calendars {
+            var from = isOnce(calendar) ? start : end
+            while let local = calendar.first(from: from), local <= end, stepCount < Self.stepCountMax {
+                stepCount += exclusions.count
+                guard let span = exclusions.compactMap({ $0.matchingSpan(at: local) }).max() else { return false }
+                from = local + span
+            }
+        }
+        return stepCount < Self.stepCountMax
+    }
+
+    private mutating func endOfExclusion(at time: Int64) -> Int64? {
         guard !exclusions.isEmpty else { return nil }
         let (offset, end) = zone.period(at: time)
         let span = exclusions.lazy.compactMap { $0.matchingSpan(at: max(0, time + offset)) }.max()
-        return span.map { min(time + $0, end) }
+        if let span { return min(time + span, end) }
+        return replacesExcluded(time) ? time + 1 : nil
     }
 
     /// With the jitter, which is the same on every look, and ends before the next nominal time.

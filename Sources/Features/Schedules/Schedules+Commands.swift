@@ -18,10 +18,10 @@ extension Schedules: Scheduler {
             var schedule = try find(patch.scheduleID, entry)
             guard schedule.progress.remember(patch.requestID) else { return }
             if isOverfull { try requireRoom(for: patch.patch.backfillRequest.count) }
-            var times = schedule.times(schedule.definition.spec, engine.zones)
+            var times = schedule.times(schedule.definition.spec, engine.zones, rules)
             try schedule.progress.apply(patch.patch, at: entry.milliseconds, &times, capacity: bufferCapacity)
-            schedule.progress.settle(at: entry.milliseconds)
-            save(schedule)
+            schedule.progress.settle(at: entry.milliseconds, rules)
+            save(schedule, takenCount: times.takenCount)
         case .deleteSchedule(let deletion): remove(try find(deletion.scheduleID, entry))
         case .advanceSchedule(let advance): try apply(advance, entry, engine, perform)
         case .timeZone(let zone): try learn(zone.rules, at: entry.milliseconds, engine)
@@ -55,11 +55,11 @@ extension Schedules: Scheduler {
                 createdMilliseconds: now))
         try requireRoom(for: schedule.byteCount)
         _ = schedule.progress.remember(creation.requestID)
-        var times = schedule.times(definition.spec, engine.zones)
+        var times = schedule.times(definition.spec, engine.zones, rules)
         schedule.progress.seek(after: now / 1_000, &times)
         if let patch = creation.patch { try schedule.progress.apply(patch, at: now, &times, capacity: bufferCapacity) }
-        schedule.progress.settle(at: now)
-        save(schedule, [.definition, .attributes])
+        schedule.progress.settle(at: now, rules)
+        save(schedule, [.definition, .attributes], takenCount: times.takenCount)
     }
 
     private func apply(_ update: ExecutionCommand.UpdateSchedule, _ entry: ScheduleEntry, _ engine: ExecutionMachine)
@@ -80,22 +80,24 @@ extension Schedules: Scheduler {
         let stored = definition.encoded()
         try requireRoom(for: stored.count - schedule.storedDefinition.count)
 
-        // What was due before the update still happens. So does a time that waits for its jitter, if it still matches.
-        var times = schedule.times(old.spec, engine.zones)
-        _ = progress.collect(
-            at: now, &times, capacity: bufferCapacity, startingCount: ScheduleProgress.collectedCountMax)
-        let waiting = progress.isActive ? progress.nextSeconds : 0
-        times = schedule.times(definition.spec, engine.zones)
-        let keepsWaiting = waiting > 0 && waiting <= now / 1_000 && times.next(after: waiting - 1) == .at(waiting)
-        progress.seek(after: keepsWaiting ? waiting - 1 : now / 1_000, &times)
-
-        (progress.policies, progress.state, progress.zone) = (
-            update.policies, update.state, definition.spec.timezoneName
-        )
+        var times = schedule.times(old.spec, engine.zones, rules)
+        if rules.accountsForTimes {
+            let changed = definition.spec == old.spec ? nil : schedule.times(definition.spec, engine.zones, rules)
+            try progress.apply(update, at: now, &times, changingTo: changed, capacity: bufferCapacity)
+        } else {
+            _ = progress.collect(
+                at: now, &times, capacity: bufferCapacity, startingCount: ScheduleProgress.collectedCountMax)
+            let waiting = progress.isActive ? progress.nextSeconds : 0
+            times = schedule.times(definition.spec, engine.zones, rules)
+            let keepsWaiting = waiting > 0 && waiting <= now / 1_000 && times.next(after: waiting - 1) == .at(waiting)
+            progress.seek(after: keepsWaiting ? waiting - 1 : now / 1_000, &times)
+            (progress.policies, progress.state) = (update.policies, update.state)
+        }
+        progress.zone = definition.spec.timezoneName
         (progress.revision, progress.updatedMilliseconds) = (progress.revision + 1, now)
-        progress.settle(at: now)
+        progress.settle(at: now, rules)
         (schedule.progress, schedule.storedDefinition) = (progress, stored)
-        save(schedule, [.definition, .attributes])
+        save(schedule, [.definition, .attributes], takenCount: times.takenCount)
     }
 
     /// With the types of its search attributes.
@@ -135,7 +137,7 @@ extension Schedules: Scheduler {
         if let run = schedule.progress.running, run.workflowID.isExactly(advance.workflowID), !engine.isRunning(run) {
             schedule.progress.running = nil
         }
-        var times = schedule.times(definition.spec, engine.zones)
+        var times = schedule.times(definition.spec, engine.zones, rules)
         var rests = !schedule.progress.collect(at: now, &times, capacity: bufferCapacity)
         var ending: ExecutionCommand?
         let isNamed = !advance.workflowID.isEmpty && schedule.target(definition).isExactly(advance.workflowID)
@@ -145,7 +147,10 @@ extension Schedules: Scheduler {
         switch isNamed ? schedule.progress.operation : nil {
         case .start(let place):
             let start = schedule.start(schedule.progress.buffer[place], definition, by: advance, in: namespace)
-            rests = !schedule.progress.take(perform(.start(start)), ofActionAt: place, execution, at: now)
+            let result = perform(.start(start))
+            let room = engine.workflowIDByteCountMax(isFunction: start.function != nil) - advance.workflowID.utf8.count
+            if case .refused(.alreadyStarted) = result, schedule.progress.renameTrigger(at: place, room: room) { break }
+            rests = !schedule.progress.take(result, ofActionAt: place, execution, at: now, rules)
         case .cancel(let run):
             schedule.progress.running?.isCancelRequested = true
             var request = Temporal.RequestCancelWorkflowExecutionRequest(
@@ -159,8 +164,8 @@ extension Schedules: Scheduler {
         case nil: break
         }
         if isOverfull { schedule.progress.recent = schedule.progress.recent.suffix(1) }
-        schedule.progress.settle(at: now, rests: rests)
-        save(schedule)
+        schedule.progress.settle(at: now, rules, rests: rests)
+        save(schedule, takenCount: times.takenCount)
         // Last, because `didEnd` changes the schedule, too.
         if let ending { _ = perform(ending) }
     }
@@ -171,6 +176,7 @@ extension Schedules: Scheduler {
         schedule.progress.note(status, ofChain: run.state.firstRunID)
         guard schedule.progress.running?.firstRunID == run.state.firstRunID else { return save(schedule) }
         schedule.progress.running = nil
+        schedule.progress.unblock()
         let before = schedule.outcome
         switch run.history.event(run.history.count)?.attributes {
         case .workflowExecutionCompletedEventAttributes(let end): schedule.outcome = .init(result: end.result)
@@ -189,9 +195,10 @@ extension Schedules: Scheduler {
             !schedule.progress.state.paused
         {
             let kind = status == .failed ? "failure" : "timeout"
-            schedule.progress.pause("paused due to workflow \(kind): \(run.request.workflowID)")
+            schedule.progress.pause(
+                ScheduleTrouble.failureNotes + "\(kind): \(run.request.workflowID)", at: milliseconds, rules)
         }
-        schedule.progress.settle(at: milliseconds)
+        schedule.progress.settle(at: milliseconds, rules)
         let isSame = schedule.outcome.result == before.result && schedule.outcome.failure == before.failure
         save(schedule, isSame ? [] : .outcome)
     }
@@ -205,7 +212,7 @@ extension Schedules: Scheduler {
         if schedule.progress.running == nil, schedule.progress.policies.overlapPolicy != .allowAll {
             schedule.progress.running = chain
         }
-        schedule.progress.settle(at: milliseconds)
+        schedule.progress.settle(at: milliseconds, rules)
         save(schedule)
     }
 
@@ -229,16 +236,28 @@ extension Schedules: Scheduler {
         for var schedule in schedules(where: { $0.progress.zone == rules.name }) {
             schedule.progress.cursorSeconds = min(schedule.progress.cursorSeconds, now / 1_000)
             (schedule.progress.nextSeconds, schedule.progress.nextMilliseconds) = (0, max(1, now))
-            schedule.progress.settle(at: now)
+            schedule.progress.settle(at: now, engine.rules)
             save(schedule)
         }
     }
 }
 
 extension ScheduleProgress {
+    /// Actions of the same second have the same workflow id. A trigger then tries again with the number of its action in the id.
+    /// - Parameter room: by how many bytes the id may grow.
+    fileprivate mutating func renameTrigger(at place: Int, room: Int) -> Bool {
+        let suffix = max(buffer[place].suffix, actionCount) + 1
+        guard buffer[place].isTrigger, !policies.keepOriginalWorkflowID, "-\(suffix)".utf8.count <= room else {
+            return false
+        }
+        buffer[place].suffix = suffix
+        return true
+    }
+
     /// Takes the result of a start. False: the action has to be tried again.
     fileprivate mutating func take(
-        _ result: ExecutionResult, ofActionAt place: Int, _ workflow: Temporal.WorkflowExecution, at now: Int64
+        _ result: ExecutionResult, ofActionAt place: Int, _ workflow: Temporal.WorkflowExecution, at now: Int64,
+        _ rules: Rules
     ) -> Bool {
         if case .refused(.exhausted) = result { return false }
         let action = buffer.remove(at: place)
@@ -253,7 +272,7 @@ extension ScheduleProgress {
                 case .refused(.invalid(let reason)), .refused(.precondition(let reason)): reason
                 default: "its namespace is deprecated"
                 }
-            pause("paused because workflow \(workflow.workflowID) cannot start: \(reason)")
+            pause(ScheduleTrouble.refusalNotes + "\(workflow.workflowID) cannot start: \(reason)", at: now, rules)
         }
         return true
     }

@@ -34,13 +34,22 @@ package final class Schedules: Feature {
     private var watchers: [String: LogIndex] = [:]
     private(set) var deadlines = ChunkedSortedSet<Deadline>()
     private(set) var byteCount = 0
+    /// Those that may have a trouble.
+    private(set) var suspects: Set<LogIndex> = []
+    /// What has become of the times of all schedules since this node has loaded them. Only metrics read it.
+    private(set) var totals: (started: Int64, skipped: Int64, missed: Int64, dropped: Int64) = (0, 0, 0, 0)
     /// Tests lower it.
     var byteCountLimit = Schedules.byteCountMax
     var changes = ScheduleTables.Changes()
+    /// It owns the schedules.
+    private weak var engine: ExecutionMachine?
+
+    var rules: Rules { engine?.rules ?? .newest }
 
     package static var tables: Tables { ScheduleTables.tables }
 
     package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
+        self.engine = engine
         engine.scheduler = self
         guard let database = stored?.database else { return }
         engine.zones = try ScheduleTables.load(from: database) { index(nil, as: $0) }
@@ -89,8 +98,18 @@ package final class Schedules: Feature {
     var bufferCapacity: Int { isOverfull ? 1 : ScheduleProgress.bufferedCountMax }
 
     /// - Parameter parts: what has changed besides its progress.
-    func save(_ schedule: Schedule, _ parts: ScheduleTables.Parts = []) {
+    /// - Parameter takenCount: of the times and triggers that it has taken since it was saved.
+    func save(_ schedule: Schedule, _ parts: ScheduleTables.Parts = [], takenCount: Int64 = 0) {
         let old = self[schedule.number]
+        let (before, after) = (old?.progress ?? .init(policies: .init(), state: .init()), schedule.progress)
+        // It is no `invariant`, because a wrong count must not stop all nodes of a cluster.
+        assert(
+            !rules.accountsForTimes || takenCount == after.accountedCount - before.accountedCount,
+            "each time is started, skipped, missed, dropped or waiting")
+        totals.started += after.actionCount - before.actionCount
+        totals.skipped += after.skippedCount - before.skippedCount
+        totals.missed += after.missedCount - before.missedCount
+        totals.dropped += after.droppedCount - before.droppedCount
         let isToggled = old?.progress.state.paused != schedule.progress.state.paused
         changes.schedules[schedule.number, default: []].formUnion(isToggled ? parts.union(.attributes) : parts)
         index(old, as: schedule)
@@ -104,12 +123,14 @@ package final class Schedules: Feature {
     private func index(_ old: Schedule?, as new: Schedule?) {
         if let old {
             byteCount -= old.byteCount
+            suspects.remove(old.number)
             _ = deadlines.remove(Deadline(milliseconds: old.progress.dueMilliseconds, number: old.number))
             for runID in old.progress.watchedRunIDs { watchers[runID] = nil }
             if new == nil { (all[old.number], numbers[old.namespace, default: [:]][UTF8Key(old.id)]) = (nil, nil) }
         }
         guard let new else { return }
         byteCount += new.byteCount
+        if new.suspectedCause != nil { suspects.insert(new.number) }
         let due = new.progress.dueMilliseconds
         if due > 0 { deadlines.insert(Deadline(milliseconds: due, number: new.number)) }
         for runID in new.progress.watchedRunIDs { watchers[runID] = new.number }

@@ -114,7 +114,8 @@ extension SimulatedWorkflow {
 
     static let fanOut = SimulatedWorkflow(type: "fan_out") { number in
         let wait = number % 23 == 0 ? 10_000 : number / 8 % 3 * 300
-        return "{\"width\":\(1 + number % 5),\"waitMilliseconds\":\(wait)}"
+        let width: Int = 1 + Int(number % 5)
+        return "{\"width\":\(width),\"waitMilliseconds\":\(wait)}"
     } problem: { input, result, run, effects in
         guard let order = decode(FanOut.Input.self, input) else { return "unreadable input" }
         guard let result, let output = decode(FanOut.Output.self, result) else { return "the run failed" }

@@ -54,7 +54,8 @@ final class RunSearchTests: XCTestCase {
             ("Paid = true", { $0.attributes["Paid"] == "true" }),
             ("Tags IS NOT NULL", { $0.attributes["Tags"] != nil }),
         ]
-        for (seed, filter) in (filters + filters).enumerated() {
+        for seed in 0..<2 * filters.count {
+            let filter = filters[seed % filters.count]
             var random = RandomFilters(seed: UInt64(seed))
             let store = try filledStore(&random)
             let expected = store.visible.filter { filter.holds($0) == true }.map(\.index)

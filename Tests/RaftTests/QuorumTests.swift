@@ -33,7 +33,7 @@ final class QuorumTests: XCTestCase {
 
     func testAgainstNaiveTwin() {
         for _ in 0..<20_000 {
-            let size = 1 + random.next() % 9
+            let size: UInt64 = 1 + random.next() % 9
             let joint = JointQuorum(
                 incoming: MajorityQuorum(subset(of: size)), outgoing: MajorityQuorum(subset(of: size)))
             var known: [NodeID: LogIndex] = [:]

@@ -26,7 +26,8 @@ final class ReleasedHandleTests: XCTestCase {
         // Lets the loop drop its own references first.
         for _ in 0..<100 { await thread.loop.start {}.value }
         handles.removeAll()
-        await fulfillment(of: [released], timeout: 60)
+        let outcome = await XCTWaiter.fulfillment(of: [released], timeout: 60)
+        XCTAssertEqual(outcome, .completed)
         await thread.end()
     }
 
@@ -82,7 +83,8 @@ final class ReleasedHandleTests: XCTestCase {
             }
             await node.shutdown()
         }
-        await fulfillment(of: [released], timeout: 60)
+        let outcome = await XCTWaiter.fulfillment(of: [released], timeout: 60)
+        XCTAssertEqual(outcome, .completed)
         for await context in contexts.prefix(1) {
             let result = try? await context.step("late") { 1 }
             XCTAssertNil(result)

@@ -131,7 +131,7 @@ final class ExecutorTests: LoopTestCase {
         again()
         let done = Flag()
         nonisolated(unsafe) var yields = 0  // Written before `done` is set, read after.
-        loop.start {
+        loop.start { @Sendable in
             yields = await spinner.value
             done.set()
         }
@@ -196,7 +196,7 @@ final class ExecutorTests: LoopTestCase {
         let loop = loop
         let resumed = Flag()
         nonisolated(unsafe) var kept: CheckedContinuation<Void, Never>?  // Read after the loop has stopped.
-        loop.start {
+        loop.start { @Sendable in
             await withCheckedContinuation { kept = $0 }
             resumed.set()
         }

@@ -604,6 +604,96 @@ void   raftoral__engine__slot__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__slot__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__lingering_attempt__init
+                     (Raftoral__Engine__LingeringAttempt         *message)
+{
+  static const Raftoral__Engine__LingeringAttempt init_value = RAFTORAL__ENGINE__LINGERING_ATTEMPT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__lingering_attempt__get_packed_size
+                     (const Raftoral__Engine__LingeringAttempt *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__lingering_attempt__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__lingering_attempt__pack
+                     (const Raftoral__Engine__LingeringAttempt *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__lingering_attempt__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__lingering_attempt__pack_to_buffer
+                     (const Raftoral__Engine__LingeringAttempt *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__lingering_attempt__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__LingeringAttempt *
+       raftoral__engine__lingering_attempt__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__LingeringAttempt *)
+     protobuf_c_message_unpack (&raftoral__engine__lingering_attempt__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__lingering_attempt__free_unpacked
+                     (Raftoral__Engine__LingeringAttempt *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__lingering_attempt__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__slot_loan__init
+                     (Raftoral__Engine__SlotLoan         *message)
+{
+  static const Raftoral__Engine__SlotLoan init_value = RAFTORAL__ENGINE__SLOT_LOAN__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__slot_loan__get_packed_size
+                     (const Raftoral__Engine__SlotLoan *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__slot_loan__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__slot_loan__pack
+                     (const Raftoral__Engine__SlotLoan *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__slot_loan__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__slot_loan__pack_to_buffer
+                     (const Raftoral__Engine__SlotLoan *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__slot_loan__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__SlotLoan *
+       raftoral__engine__slot_loan__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__SlotLoan *)
+     protobuf_c_message_unpack (&raftoral__engine__slot_loan__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__slot_loan__free_unpacked
+                     (Raftoral__Engine__SlotLoan *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__slot_loan__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__admit_run__init
                      (Raftoral__Engine__AdmitRun         *message)
 {
@@ -1419,6 +1509,12 @@ void   raftoral__engine__update_execution__free_unpacked
     return;
   assert(message->base.descriptor == &raftoral__engine__update_execution__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__reset_execution__last_child_runs_entry__init
+                     (Raftoral__Engine__ResetExecution__LastChildRunsEntry         *message)
+{
+  static const Raftoral__Engine__ResetExecution__LastChildRunsEntry init_value = RAFTORAL__ENGINE__RESET_EXECUTION__LAST_CHILD_RUNS_ENTRY__INIT;
+  *message = init_value;
 }
 void   raftoral__engine__reset_execution__init
                      (Raftoral__Engine__ResetExecution         *message)
@@ -3089,6 +3185,51 @@ void   raftoral__engine__child_end__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__engine__child_end__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__adoption__init
+                     (Raftoral__Engine__Adoption         *message)
+{
+  static const Raftoral__Engine__Adoption init_value = RAFTORAL__ENGINE__ADOPTION__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__adoption__get_packed_size
+                     (const Raftoral__Engine__Adoption *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__adoption__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__adoption__pack
+                     (const Raftoral__Engine__Adoption *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__adoption__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__adoption__pack_to_buffer
+                     (const Raftoral__Engine__Adoption *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__adoption__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Adoption *
+       raftoral__engine__adoption__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Adoption *)
+     protobuf_c_message_unpack (&raftoral__engine__adoption__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__adoption__free_unpacked
+                     (Raftoral__Engine__Adoption *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__adoption__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__parent_closed__init
@@ -4780,7 +4921,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[4] =
 {
   {
     "level",
@@ -4818,17 +4959,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "rewound_index",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, rewound_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
   1,   /* field[1] = highest_namespace */
   0,   /* field[0] = level */
   2,   /* field[2] = newest_forgotten */
+  3,   /* field[3] = rewound_index */
 };
 static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 4, 1 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -4838,7 +4992,7 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  3,
+  4,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
   2,  raftoral__engine__machine_state__number_ranges,
@@ -5295,7 +5449,7 @@ const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor =
   (ProtobufCMessageInit) raftoral__engine__configure_queue__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__slot__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__slot__field_descriptors[4] =
 {
   {
     "queue",
@@ -5333,16 +5487,29 @@ static const ProtobufCFieldDescriptor raftoral__engine__slot__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "takes_turns",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Slot, takes_turns),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__slot__field_indices_by_name[] = {
   1,   /* field[1] = key */
   0,   /* field[0] = queue */
+  3,   /* field[3] = takes_turns */
   2,   /* field[2] = waiting_milliseconds */
 };
 static const ProtobufCIntRange raftoral__engine__slot__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor =
 {
@@ -5352,11 +5519,165 @@ const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor =
   "Raftoral__Engine__Slot",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Slot),
-  3,
+  4,
   raftoral__engine__slot__field_descriptors,
   raftoral__engine__slot__field_indices_by_name,
   1,  raftoral__engine__slot__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__slot__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__lingering_attempt__field_descriptors[6] =
+{
+  {
+    "token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LingeringAttempt, token),
+    &raftoral__engine__task_token__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LingeringAttempt, activity_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slot",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LingeringAttempt, slot),
+    &raftoral__engine__slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "due_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LingeringAttempt, due_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expires_milliseconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LingeringAttempt, expires_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "heartbeat_timeout_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LingeringAttempt, heartbeat_timeout_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__lingering_attempt__field_indices_by_name[] = {
+  1,   /* field[1] = activity_id */
+  3,   /* field[3] = due_milliseconds */
+  4,   /* field[4] = expires_milliseconds */
+  5,   /* field[5] = heartbeat_timeout_milliseconds */
+  2,   /* field[2] = slot */
+  0,   /* field[0] = token */
+};
+static const ProtobufCIntRange raftoral__engine__lingering_attempt__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__lingering_attempt__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.LingeringAttempt",
+  "LingeringAttempt",
+  "Raftoral__Engine__LingeringAttempt",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__LingeringAttempt),
+  6,
+  raftoral__engine__lingering_attempt__field_descriptors,
+  raftoral__engine__lingering_attempt__field_indices_by_name,
+  1,  raftoral__engine__lingering_attempt__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__lingering_attempt__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__slot_loan__field_descriptors[2] =
+{
+  {
+    "step",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SlotLoan, step),
+    &raftoral__engine__loan_step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SlotLoan, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__slot_loan__field_indices_by_name[] = {
+  0,   /* field[0] = step */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__engine__slot_loan__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__slot_loan__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.SlotLoan",
+  "SlotLoan",
+  "Raftoral__Engine__SlotLoan",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__SlotLoan),
+  2,
+  raftoral__engine__slot_loan__field_descriptors,
+  raftoral__engine__slot_loan__field_indices_by_name,
+  1,  raftoral__engine__slot_loan__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__slot_loan__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__admit_run__field_descriptors[2] =
@@ -6799,7 +7120,58 @@ const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor 
   (ProtobufCMessageInit) raftoral__engine__update_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__last_child_runs_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetExecution__LastChildRunsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetExecution__LastChildRunsEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__reset_execution__last_child_runs_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__engine__reset_execution__last_child_runs_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_runs_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ResetExecution.LastChildRunsEntry",
+  "LastChildRunsEntry",
+  "Raftoral__Engine__ResetExecution__LastChildRunsEntry",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ResetExecution__LastChildRunsEntry),
+  2,
+  raftoral__engine__reset_execution__last_child_runs_entry__field_descriptors,
+  raftoral__engine__reset_execution__last_child_runs_entry__field_indices_by_name,
+  1,  raftoral__engine__reset_execution__last_child_runs_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__reset_execution__last_child_runs_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[6] =
 {
   {
     "run_id",
@@ -6861,9 +7233,22 @@ static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "last_child_runs",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ResetExecution, n_last_child_runs),
+    offsetof(Raftoral__Engine__ResetExecution, last_child_runs),
+    &raftoral__engine__reset_execution__last_child_runs_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__reset_execution__field_indices_by_name[] = {
   2,   /* field[2] = forgotten */
+  5,   /* field[5] = last_child_runs */
   4,   /* field[4] = next_run_id */
   3,   /* field[3] = piece_byte_count */
   1,   /* field[1] = request */
@@ -6872,7 +7257,7 @@ static const unsigned raftoral__engine__reset_execution__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__engine__reset_execution__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
 {
@@ -6882,7 +7267,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   "Raftoral__Engine__ResetExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ResetExecution),
-  5,
+  6,
   raftoral__engine__reset_execution__field_descriptors,
   raftoral__engine__reset_execution__field_indices_by_name,
   1,  raftoral__engine__reset_execution__number_ranges,
@@ -8423,7 +8808,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[57] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[60] =
 {
   {
     "run_id",
@@ -9002,6 +9387,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "lent_index",
+    55,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, lent_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "borrowed_index",
+    56,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, borrowed_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lingering_attempts",
+    57,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, n_lingering_attempts),
+    offsetof(Raftoral__Engine__ExecutionState, lingering_attempts),
+    &raftoral__engine__lingering_attempt__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "versioning",
     60,
     PROTOBUF_C_LABEL_NONE,
@@ -9113,12 +9534,13 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
   10,   /* field[10] = activities */
-  49,   /* field[49] = activity */
+  52,   /* field[52] = activity */
   38,   /* field[38] = attached_requests */
   19,   /* field[19] = attempt */
+  49,   /* field[49] = borrowed_index */
   12,   /* field[12] = buffered_events */
   47,   /* field[47] = build_place */
-  51,   /* field[51] = callbacks */
+  54,   /* field[54] = callbacks */
   14,   /* field[14] = cancel_requested */
   18,   /* field[18] = chain_expires_milliseconds */
   22,   /* field[22] = children */
@@ -9128,24 +9550,26 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   29,   /* field[29] = event_count */
   28,   /* field[28] = execution_milliseconds */
   16,   /* field[16] = expires_milliseconds */
-  56,   /* field[56] = external_payload_byte_count */
-  55,   /* field[55] = external_payload_count */
+  59,   /* field[59] = external_payload_byte_count */
+  58,   /* field[58] = external_payload_count */
   17,   /* field[17] = first_run_id */
   15,   /* field[15] = first_task_milliseconds */
   31,   /* field[31] = function */
-  54,   /* field[54] = has_corrected_chain */
+  57,   /* field[57] = has_corrected_chain */
   30,   /* field[30] = history_byte_count */
   33,   /* field[33] = inherited_signal_count */
   25,   /* field[25] = last_completion_result */
+  48,   /* field[48] = lent_index */
+  50,   /* field[50] = lingering_attempts */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
-  53,   /* field[53] = operation */
-  50,   /* field[50] = operations */
+  56,   /* field[56] = operation */
+  53,   /* field[53] = operations */
   23,   /* field[23] = outbox */
   36,   /* field[36] = outbox_milliseconds */
   37,   /* field[37] = outbox_wait_milliseconds */
   20,   /* field[20] = parent */
-  52,   /* field[52] = pauses */
+  55,   /* field[55] = pauses */
   6,   /* field[6] = previous_started_event_id */
   35,   /* field[35] = queried_index */
   1,   /* field[1] = request */
@@ -9166,7 +9590,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   46,   /* field[46] = transition_count */
   45,   /* field[45] = trouble */
   24,   /* field[24] = updates */
-  48,   /* field[48] = versioning */
+  51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
 static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[9 + 1] =
@@ -9174,13 +9598,13 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 1, 0 },
   { 41, 38 },
   { 53, 46 },
-  { 60, 48 },
-  { 70, 49 },
-  { 80, 50 },
-  { 95, 52 },
-  { 110, 53 },
-  { 160, 54 },
-  { 0, 57 }
+  { 60, 51 },
+  { 70, 52 },
+  { 80, 53 },
+  { 95, 55 },
+  { 110, 56 },
+  { 160, 57 },
+  { 0, 60 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -9190,7 +9614,7 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  57,
+  60,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
   9,  raftoral__engine__execution_state__number_ranges,
@@ -9726,7 +10150,7 @@ const ProtobufCMessageDescriptor raftoral__engine__parent_execution__descriptor 
   (ProtobufCMessageInit) raftoral__engine__parent_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_descriptors[6] =
 {
   {
     "initiated_event_id",
@@ -9788,8 +10212,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__pending_child__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "asks_for_slot",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__PendingChild, asks_for_slot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__pending_child__field_indices_by_name[] = {
+  5,   /* field[5] = asks_for_slot */
   2,   /* field[2] = execution */
   0,   /* field[0] = initiated_event_id */
   4,   /* field[4] = parent_close_policy */
@@ -9799,7 +10236,7 @@ static const unsigned raftoral__engine__pending_child__field_indices_by_name[] =
 static const ProtobufCIntRange raftoral__engine__pending_child__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
 {
@@ -9809,14 +10246,14 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor =
   "Raftoral__Engine__PendingChild",
   "raftoral.engine",
   sizeof(Raftoral__Engine__PendingChild),
-  5,
+  6,
   raftoral__engine__pending_child__field_descriptors,
   raftoral__engine__pending_child__field_indices_by_name,
   1,  raftoral__engine__pending_child__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_child__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_descriptors[11] =
 {
   {
     "initiated_event_id",
@@ -9915,6 +10352,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "loan",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, loan),
+    &raftoral__engine__slot_loan__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "adoption",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__OutgoingMessage, content_case),
+    offsetof(Raftoral__Engine__OutgoingMessage, adoption),
+    &raftoral__engine__adoption__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "completion",
     80,
     PROTOBUF_C_LABEL_NONE,
@@ -9928,11 +10389,13 @@ static const ProtobufCFieldDescriptor raftoral__engine__outgoing_message__field_
   },
 };
 static const unsigned raftoral__engine__outgoing_message__field_indices_by_name[] = {
+  9,   /* field[9] = adoption */
   4,   /* field[4] = cancel */
   5,   /* field[5] = child_end */
-  8,   /* field[8] = completion */
+  10,   /* field[10] = completion */
   7,   /* field[7] = function */
   0,   /* field[0] = initiated_event_id */
+  8,   /* field[8] = loan */
   6,   /* field[6] = parent_closed */
   3,   /* field[3] = signal */
   2,   /* field[2] = start_child */
@@ -9942,8 +10405,8 @@ static const ProtobufCIntRange raftoral__engine__outgoing_message__number_ranges
 {
   { 1, 0 },
   { 3, 1 },
-  { 80, 8 },
-  { 0, 9 }
+  { 80, 10 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor =
 {
@@ -9953,7 +10416,7 @@ const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor 
   "Raftoral__Engine__OutgoingMessage",
   "raftoral.engine",
   sizeof(Raftoral__Engine__OutgoingMessage),
-  9,
+  11,
   raftoral__engine__outgoing_message__field_descriptors,
   raftoral__engine__outgoing_message__field_indices_by_name,
   3,  raftoral__engine__outgoing_message__number_ranges,
@@ -10009,6 +10472,57 @@ const ProtobufCMessageDescriptor raftoral__engine__child_end__descriptor =
   raftoral__engine__child_end__field_indices_by_name,
   1,  raftoral__engine__child_end__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__child_end__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__adoption__field_descriptors[2] =
+{
+  {
+    "child",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Adoption, child),
+    &raftoral__engine__pending_child__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Adoption, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__adoption__field_indices_by_name[] = {
+  0,   /* field[0] = child */
+  1,   /* field[1] = run_id */
+};
+static const ProtobufCIntRange raftoral__engine__adoption__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__adoption__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Adoption",
+  "Adoption",
+  "Raftoral__Engine__Adoption",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Adoption),
+  2,
+  raftoral__engine__adoption__field_descriptors,
+  raftoral__engine__adoption__field_indices_by_name,
+  1,  raftoral__engine__adoption__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__adoption__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__parent_closed__field_descriptors[2] =
@@ -10974,6 +11488,36 @@ const ProtobufCEnumDescriptor raftoral__engine__queue_kind__descriptor =
   raftoral__engine__queue_kind__enum_values_by_name,
   2,
   raftoral__engine__queue_kind__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue raftoral__engine__loan_step__enum_values_by_number[3] =
+{
+  { "LOAN_STEP_ASK", "RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_ASK", 0 },
+  { "LOAN_STEP_LEND", "RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_LEND", 1 },
+  { "LOAN_STEP_GIVE_BACK", "RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_GIVE_BACK", 2 },
+};
+static const ProtobufCIntRange raftoral__engine__loan_step__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__loan_step__enum_values_by_name[3] =
+{
+  { "LOAN_STEP_ASK", 0 },
+  { "LOAN_STEP_GIVE_BACK", 2 },
+  { "LOAN_STEP_LEND", 1 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__loan_step__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.LoanStep",
+  "LoanStep",
+  "Raftoral__Engine__LoanStep",
+  "raftoral.engine",
+  3,
+  raftoral__engine__loan_step__enum_values_by_number,
+  3,
+  raftoral__engine__loan_step__enum_values_by_name,
+  1,
+  raftoral__engine__loan_step__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue raftoral__engine__activity_outcome__enum_values_by_number[3] =

@@ -8371,7 +8371,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflo
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__get_workflow_execution_history_reverse_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -8404,6 +8404,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_w
     PROTOBUF_C_TYPE_STRING,
     0,   /* quantifier_offset */
     offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "binary_checksum",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest, binary_checksum),
     NULL,
     &protobuf_c_empty_string,
     0,             /* flags */
@@ -8447,19 +8459,19 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__poll_w
   },
 };
 static const unsigned temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_indices_by_name[] = {
-  4,   /* field[4] = deployment_options */
+  3,   /* field[3] = binary_checksum */
+  5,   /* field[5] = deployment_options */
   2,   /* field[2] = identity */
   0,   /* field[0] = namespace */
   1,   /* field[1] = task_queue */
-  5,   /* field[5] = worker_instance_key */
-  3,   /* field[3] = worker_version_capabilities */
+  6,   /* field[6] = worker_instance_key */
+  4,   /* field[4] = worker_version_capabilities */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges[3 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 5, 3 },
-  { 8, 5 },
-  { 0, 6 }
+  { 8, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor =
 {
@@ -8469,10 +8481,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__poll_workfl
   "Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest),
-  6,
+  7,
   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_descriptors,
   temporal__api__workflowservice__v1__poll_workflow_task_queue_request__field_indices_by_name,
-  3,  temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges,
+  2,  temporal__api__workflowservice__v1__poll_workflow_task_queue_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__poll_workflow_task_queue_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

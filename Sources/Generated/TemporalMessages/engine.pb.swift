@@ -34,6 +34,32 @@ public enum QueueKind: ProtobufEnum {
     }
 }
 
+public enum LoanStep: ProtobufEnum {
+    case ask
+    case lend
+    case giveBack
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .ask
+        case 1: self = .lend
+        case 2: self = .giveBack
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .ask: 0
+        case .lend: 1
+        case .giveBack: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// How an attempt of an activity ended, as its worker says.
 public enum ActivityOutcome: ProtobufEnum {
     case completed
@@ -681,11 +707,14 @@ public struct MachineState: ComparedByEncoding {
     public var highestNamespace: UInt32
     /// Below protocol level 7: the newest run that the machine has forgotten.
     public var newestForgotten: LogIndex
+    /// Where the last restore or recovery continued; 0: there was none.
+    public var rewoundIndex: LogIndex
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
+        self.rewoundIndex = rewoundIndex
     }
 }
 
@@ -706,10 +735,12 @@ extension MachineState: ProtobufMessage {
         self.init(
             level: raw.pointee.level,
             highestNamespace: raw.pointee.highest_namespace,
-            newestForgotten: try FieldReader.identifier(raw.pointee.newest_forgotten, "raftoral.engine.MachineState.newest_forgotten"))
+            newestForgotten: try FieldReader.identifier(raw.pointee.newest_forgotten, "raftoral.engine.MachineState.newest_forgotten"),
+            rewoundIndex: try FieldReader.identifier(raw.pointee.rewound_index, "raftoral.engine.MachineState.rewound_index"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.rewoundIndex.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.rewoundIndex.rawValue)) }
         if self.newestForgotten.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.newestForgotten.rawValue)) }
         if self.highestNamespace != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.highestNamespace)) }
         if self.level != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.level)) }
@@ -890,11 +921,14 @@ public struct Slot: ComparedByEncoding {
     public var key: String
     /// Not 0: the run waits for the slot since then.
     public var waitingMilliseconds: Int64
+    /// It waits in the order of its fairness key, because the limit has no attribute.
+    public var takesTurns: Bool
 
-    public init(queue: String = "", key: String = "", waitingMilliseconds: Int64 = 0) {
+    public init(queue: String = "", key: String = "", waitingMilliseconds: Int64 = 0, takesTurns: Bool = false) {
         self.queue = queue
         self.key = key
         self.waitingMilliseconds = waitingMilliseconds
+        self.takesTurns = takesTurns
     }
 }
 
@@ -915,13 +949,106 @@ extension Slot: ProtobufMessage {
         self.init(
             queue: try FieldReader.text(raw.pointee.queue, "raftoral.engine.Slot.queue"),
             key: try FieldReader.text(raw.pointee.key, "raftoral.engine.Slot.key"),
-            waitingMilliseconds: raw.pointee.waiting_milliseconds)
+            waitingMilliseconds: raw.pointee.waiting_milliseconds,
+            takesTurns: raw.pointee.takes_turns != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.takesTurns { writer.varint(4, self.takesTurns ? 1 : 0) }
         if self.waitingMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.waitingMilliseconds)) }
         if !self.key.isEmpty { writer.text(2, self.key) }
         if !self.queue.isEmpty { writer.text(1, self.queue) }
+    }
+}
+
+/// An attempt that a worker was executing when its run ended.
+public struct LingeringAttempt: ComparedByEncoding {
+    public var token: TaskToken
+    public var activityID: String
+    public var slot: Slot?
+    /// When it times out without a further heartbeat.
+    public var dueMilliseconds: Int64
+    /// When it times out in any case.
+    public var expiresMilliseconds: Int64
+    public var heartbeatTimeoutMilliseconds: Int64
+
+    public init(token: TaskToken, activityID: String = "", slot: Slot? = nil, dueMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, heartbeatTimeoutMilliseconds: Int64 = 0) {
+        self.token = token
+        self.activityID = activityID
+        self.slot = slot
+        self.dueMilliseconds = dueMilliseconds
+        self.expiresMilliseconds = expiresMilliseconds
+        self.heartbeatTimeoutMilliseconds = heartbeatTimeoutMilliseconds
+    }
+}
+
+extension LingeringAttempt: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__LingeringAttempt
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__lingering_attempt__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.LingeringAttempt" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__lingering_attempt__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            token: try FieldReader.messageOrBlank(raw.pointee.token),
+            activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.engine.LingeringAttempt.activity_id"),
+            slot: try FieldReader.message(raw.pointee.slot),
+            dueMilliseconds: raw.pointee.due_milliseconds,
+            expiresMilliseconds: raw.pointee.expires_milliseconds,
+            heartbeatTimeoutMilliseconds: raw.pointee.heartbeat_timeout_milliseconds)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.heartbeatTimeoutMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.heartbeatTimeoutMilliseconds)) }
+        if self.expiresMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.expiresMilliseconds)) }
+        if self.dueMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.dueMilliseconds)) }
+        if let value = self.slot { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.activityID.isEmpty { writer.text(2, self.activityID) }
+        do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// A step by which a parent lends its slot to a child.
+public struct SlotLoan: ComparedByEncoding {
+    public var step: LoanStep
+    /// Of the receiver.
+    public var workflowID: String
+
+    public init(step: LoanStep = .ask, workflowID: String = "") {
+        self.step = step
+        self.workflowID = workflowID
+    }
+}
+
+extension SlotLoan: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__SlotLoan
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__slot_loan__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.SlotLoan" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__slot_loan__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            step: LoanStep(rawValue: Int32(truncatingIfNeeded: raw.pointee.step.rawValue)),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.SlotLoan.workflow_id"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if self.step.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.step.rawValue)) }
     }
 }
 
@@ -1667,13 +1794,16 @@ extension ExecutionCommand {
         public var pieceByteCount: UInt64
         /// From protocol level 7 on, `forgotten` has the ended runs that continued the one to reset, and this is the run after them.
         public var nextRunID: String
+        /// From protocol level 8 on: the last run of each open child that has had several, by the id of its first run.
+        public var lastChildRuns: [String: String]
 
-        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "") {
+        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:]) {
             self.runID = runID
             self.request = request
             self.forgotten = forgotten
             self.pieceByteCount = pieceByteCount
             self.nextRunID = nextRunID
+            self.lastChildRuns = lastChildRuns
         }
     }
 }
@@ -1688,10 +1818,12 @@ extension ExecutionCommand.Reset: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request),
             forgotten: try FieldReader.list(raw.pointee.n_forgotten, raw.pointee.forgotten) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ResetExecution.forgotten") },
             pieceByteCount: raw.pointee.piece_byte_count,
-            nextRunID: try FieldReader.text(raw.pointee.next_run_id, "raftoral.engine.ResetExecution.next_run_id"))
+            nextRunID: try FieldReader.text(raw.pointee.next_run_id, "raftoral.engine.ResetExecution.next_run_id"),
+            lastChildRuns: try FieldReader.map(raw.pointee.n_last_child_runs, raw.pointee.last_child_runs) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.ResetExecution.last_child_runs"), try FieldReader.text(entry.pointee.value, "raftoral.engine.ResetExecution.last_child_runs")) })
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.lastChildRuns.isEmpty { for (key, element) in FieldWriter.descending(self.lastChildRuns) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
         if !self.nextRunID.isEmpty { writer.text(5, self.nextRunID) }
         if self.pieceByteCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.pieceByteCount)) }
         for element in self.forgotten.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
@@ -2658,6 +2790,12 @@ public struct ExecutionState: ComparedByEncoding {
     public var versioningBox: VersioningBox?
     /// None: no limit applies to it.
     public var slot: Slot?
+    /// From protocol level 8 on. A loan is named by the entry that made it.
+    /// not 0: a child has the slot.
+    public var lentIndex: LogIndex
+    /// Not 0: the slot goes back to the parent, and counts until then.
+    public var borrowedIndex: LogIndex
+    public var lingeringAttempts: [LingeringAttempt]
     /// None: its code has run without a failure the last time.
     public var trouble: Trouble?
     /// The last ones; the run is paused unless the very last is over.
@@ -2672,7 +2810,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, slot: Slot? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2722,6 +2860,9 @@ public struct ExecutionState: ComparedByEncoding {
         self.isDeleted = isDeleted
         self.versioningBox = versioningBox
         self.slot = slot
+        self.lentIndex = lentIndex
+        self.borrowedIndex = borrowedIndex
+        self.lingeringAttempts = lingeringAttempts
         self.trouble = trouble
         self.pauses = pauses
         self.operations = operations
@@ -2809,6 +2950,9 @@ extension ExecutionState: ProtobufMessage {
             isDeleted: raw.pointee.deleted != 0,
             versioningBox: try VersioningBox.load(raw),
             slot: try FieldReader.message(raw.pointee.slot),
+            lentIndex: try FieldReader.identifier(raw.pointee.lent_index, "raftoral.engine.ExecutionState.lent_index"),
+            borrowedIndex: try FieldReader.identifier(raw.pointee.borrowed_index, "raftoral.engine.ExecutionState.borrowed_index"),
+            lingeringAttempts: try FieldReader.list(raw.pointee.n_lingering_attempts, raw.pointee.lingering_attempts) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.lingering_attempts") },
             trouble: try FieldReader.message(raw.pointee.trouble),
             pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.pauses") },
             operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.operations") },
@@ -2837,6 +2981,9 @@ extension ExecutionState: ProtobufMessage {
         case .versioning(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(60, since: mark) }
         default: break
         }
+        for element in self.lingeringAttempts.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(57, since: mark) } }
+        if self.borrowedIndex.rawValue != 0 { writer.varint(56, UInt64(truncatingIfNeeded: self.borrowedIndex.rawValue)) }
+        if self.lentIndex.rawValue != 0 { writer.varint(55, UInt64(truncatingIfNeeded: self.lentIndex.rawValue)) }
         if self.buildPlace != 0 { writer.varint(54, UInt64(truncatingIfNeeded: self.buildPlace)) }
         if self.transitionCount != 0 { writer.varint(53, UInt64(truncatingIfNeeded: self.transitionCount)) }
         if let value = self.trouble { do { let mark = writer.count; value.write(to: &writer); writer.header(48, since: mark) } }
@@ -3265,13 +3412,15 @@ public struct PendingChild: ComparedByEncoding {
     public var execution: Temporal.WorkflowExecution
     public var workflowType: String
     public var parentClosePolicy: Temporal.ParentClosePolicy
+    public var asksForSlot: Bool
 
-    public init(initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, workflowType: String = "", parentClosePolicy: Temporal.ParentClosePolicy = .unspecified) {
+    public init(initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, execution: Temporal.WorkflowExecution, workflowType: String = "", parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, asksForSlot: Bool = false) {
         self.initiatedEventID = initiatedEventID
         self.startedEventID = startedEventID
         self.execution = execution
         self.workflowType = workflowType
         self.parentClosePolicy = parentClosePolicy
+        self.asksForSlot = asksForSlot
     }
 }
 
@@ -3294,10 +3443,12 @@ extension PendingChild: ProtobufMessage {
             startedEventID: raw.pointee.started_event_id,
             execution: try FieldReader.messageOrBlank(raw.pointee.execution),
             workflowType: try FieldReader.text(raw.pointee.workflow_type, "raftoral.engine.PendingChild.workflow_type"),
-            parentClosePolicy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_close_policy.rawValue)))
+            parentClosePolicy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_close_policy.rawValue)),
+            asksForSlot: raw.pointee.asks_for_slot != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.asksForSlot { writer.varint(6, self.asksForSlot ? 1 : 0) }
         if self.parentClosePolicy.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.parentClosePolicy.rawValue)) }
         if !self.workflowType.isEmpty { writer.text(4, self.workflowType) }
         do { let mark = writer.count; self.execution.write(to: &writer); writer.header(3, since: mark) }
@@ -3329,6 +3480,8 @@ extension OutgoingMessage {
         case cancel(Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes)
         case childEnd(ChildEnd)
         case parentClosed(ParentClosed)
+        case loan(SlotLoan)
+        case adoption(Adoption)
         case completion(OperationCompletion)
     }
 }
@@ -3357,6 +3510,8 @@ extension OutgoingMessage: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         switch self.content {
         case .completion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(80, since: mark) }
+        case .adoption(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) }
+        case .loan(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) }
         default: break
         }
         if let value = self.function { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
@@ -3381,6 +3536,8 @@ extension OutgoingMessage.Content {
         case 6: .cancel(try FieldReader.present(raw.pointee.cancel, "raftoral.engine.OutgoingMessage.cancel"))
         case 7: .childEnd(try FieldReader.present(raw.pointee.child_end, "raftoral.engine.OutgoingMessage.child_end"))
         case 8: .parentClosed(try FieldReader.present(raw.pointee.parent_closed, "raftoral.engine.OutgoingMessage.parent_closed"))
+        case 10: .loan(try FieldReader.present(raw.pointee.loan, "raftoral.engine.OutgoingMessage.loan"))
+        case 11: .adoption(try FieldReader.present(raw.pointee.adoption, "raftoral.engine.OutgoingMessage.adoption"))
         case 80: .completion(try FieldReader.present(raw.pointee.completion, "raftoral.engine.OutgoingMessage.completion"))
         default: nil
         }
@@ -3421,6 +3578,43 @@ extension ChildEnd: ProtobufMessage {
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.event.write(to: &writer); writer.header(2, since: mark) }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
+    }
+}
+
+/// The run of a reset takes over a child that the entry of the reset had no room for.
+public struct Adoption: ComparedByEncoding {
+    public var child: PendingChild
+    /// The last run of the child that is known.
+    public var runID: String
+
+    public init(child: PendingChild, runID: String = "") {
+        self.child = child
+        self.runID = runID
+    }
+}
+
+extension Adoption: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Adoption
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__adoption__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Adoption" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__adoption__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            child: try FieldReader.messageOrBlank(raw.pointee.child),
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.Adoption.run_id"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        do { let mark = writer.count; self.child.write(to: &writer); writer.header(1, since: mark) }
     }
 }
 

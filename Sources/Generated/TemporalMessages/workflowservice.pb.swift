@@ -1379,13 +1379,15 @@ extension Temporal {
             @usableFromInline var workerInstanceKey: String
             @usableFromInline var workerVersionCapabilities: [UInt8]
             @usableFromInline var deploymentOptions: [UInt8]
-            init(namespace: String, taskQueue: Temporal.TaskQueue?, identity: String, workerInstanceKey: String, workerVersionCapabilities: [UInt8], deploymentOptions: [UInt8]) {
+            @usableFromInline var binaryChecksum: String
+            init(namespace: String, taskQueue: Temporal.TaskQueue?, identity: String, workerInstanceKey: String, workerVersionCapabilities: [UInt8], deploymentOptions: [UInt8], binaryChecksum: String) {
                 self.namespace = namespace
                 self.taskQueue = taskQueue
                 self.identity = identity
                 self.workerInstanceKey = workerInstanceKey
                 self.workerVersionCapabilities = workerVersionCapabilities
                 self.deploymentOptions = deploymentOptions
+                self.binaryChecksum = binaryChecksum
             }
         }
 
@@ -1414,13 +1416,17 @@ extension Temporal {
             _read { yield _fields.deploymentOptions }
             _modify { _own(); yield &_fields.deploymentOptions }
         }
+        @inlinable public var binaryChecksum: String {
+            _read { yield _fields.binaryChecksum }
+            _modify { _own(); yield &_fields.binaryChecksum }
+        }
 
-        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", workerInstanceKey: String = "", workerVersionCapabilities: [UInt8] = [], deploymentOptions: [UInt8] = []) {
-            _fields = Fields(namespace: namespace, taskQueue: taskQueue, identity: identity, workerInstanceKey: workerInstanceKey, workerVersionCapabilities: workerVersionCapabilities, deploymentOptions: deploymentOptions)
+        public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil, identity: String = "", workerInstanceKey: String = "", workerVersionCapabilities: [UInt8] = [], deploymentOptions: [UInt8] = [], binaryChecksum: String = "") {
+            _fields = Fields(namespace: namespace, taskQueue: taskQueue, identity: identity, workerInstanceKey: workerInstanceKey, workerVersionCapabilities: workerVersionCapabilities, deploymentOptions: deploymentOptions, binaryChecksum: binaryChecksum)
         }
 
         @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, taskQueue: _fields.taskQueue, identity: _fields.identity, workerInstanceKey: _fields.workerInstanceKey, workerVersionCapabilities: _fields.workerVersionCapabilities, deploymentOptions: _fields.deploymentOptions) }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, taskQueue: _fields.taskQueue, identity: _fields.identity, workerInstanceKey: _fields.workerInstanceKey, workerVersionCapabilities: _fields.workerVersionCapabilities, deploymentOptions: _fields.deploymentOptions, binaryChecksum: _fields.binaryChecksum) }
     }
 }
 
@@ -1444,13 +1450,15 @@ extension Temporal.PollWorkflowTaskQueueRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.identity"),
             workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.worker_instance_key"),
             workerVersionCapabilities: FieldReader.bytes(raw.pointee.worker_version_capabilities),
-            deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
+            deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options),
+            binaryChecksum: try FieldReader.text(raw.pointee.binary_checksum, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.binary_checksum"))
     }
 
     public func write(to writer: inout FieldWriter) {
         if !self.workerInstanceKey.isEmpty { writer.text(8, self.workerInstanceKey) }
         if !self.deploymentOptions.isEmpty { writer.bytes(6, self.deploymentOptions) }
         if !self.workerVersionCapabilities.isEmpty { writer.bytes(5, self.workerVersionCapabilities) }
+        if !self.binaryChecksum.isEmpty { writer.text(4, self.binaryChecksum) }
         if !self.identity.isEmpty { writer.text(3, self.identity) }
         if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }

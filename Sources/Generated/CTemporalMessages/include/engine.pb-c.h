@@ -43,6 +43,8 @@ typedef struct Raftoral__Engine__NamespaceRecord__SearchAttributesEntry Raftoral
 typedef struct Raftoral__Engine__QueueSettings Raftoral__Engine__QueueSettings;
 typedef struct Raftoral__Engine__ConfigureQueue Raftoral__Engine__ConfigureQueue;
 typedef struct Raftoral__Engine__Slot Raftoral__Engine__Slot;
+typedef struct Raftoral__Engine__LingeringAttempt Raftoral__Engine__LingeringAttempt;
+typedef struct Raftoral__Engine__SlotLoan Raftoral__Engine__SlotLoan;
 typedef struct Raftoral__Engine__AdmitRun Raftoral__Engine__AdmitRun;
 typedef struct Raftoral__Engine__EndCount Raftoral__Engine__EndCount;
 typedef struct Raftoral__Engine__ChangeDeployment Raftoral__Engine__ChangeDeployment;
@@ -63,6 +65,7 @@ typedef struct Raftoral__Engine__ReportTrouble Raftoral__Engine__ReportTrouble;
 typedef struct Raftoral__Engine__ListPosition Raftoral__Engine__ListPosition;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
+typedef struct Raftoral__Engine__ResetExecution__LastChildRunsEntry Raftoral__Engine__ResetExecution__LastChildRunsEntry;
 typedef struct Raftoral__Engine__ResetPiece Raftoral__Engine__ResetPiece;
 typedef struct Raftoral__Engine__ForgottenRuns Raftoral__Engine__ForgottenRuns;
 typedef struct Raftoral__Engine__ForgottenRun Raftoral__Engine__ForgottenRun;
@@ -100,6 +103,7 @@ typedef struct Raftoral__Engine__ParentExecution Raftoral__Engine__ParentExecuti
 typedef struct Raftoral__Engine__PendingChild Raftoral__Engine__PendingChild;
 typedef struct Raftoral__Engine__OutgoingMessage Raftoral__Engine__OutgoingMessage;
 typedef struct Raftoral__Engine__ChildEnd Raftoral__Engine__ChildEnd;
+typedef struct Raftoral__Engine__Adoption Raftoral__Engine__Adoption;
 typedef struct Raftoral__Engine__ParentClosed Raftoral__Engine__ParentClosed;
 typedef struct Raftoral__Engine__WorkflowUpdate Raftoral__Engine__WorkflowUpdate;
 typedef struct Raftoral__Engine__PendingWorkflowTask Raftoral__Engine__PendingWorkflowTask;
@@ -122,6 +126,12 @@ typedef enum _Raftoral__Engine__QueueKind {
   RAFTORAL__ENGINE__QUEUE_KIND__QUEUE_KIND_ADMISSION = 3
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__QUEUE_KIND)
 } Raftoral__Engine__QueueKind;
+typedef enum _Raftoral__Engine__LoanStep {
+  RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_ASK = 0,
+  RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_LEND = 1,
+  RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_GIVE_BACK = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__LOAN_STEP)
+} Raftoral__Engine__LoanStep;
 /*
  * How an attempt of an activity ended, as its worker says.
  */
@@ -589,10 +599,14 @@ struct  Raftoral__Engine__MachineState
    * below protocol level 7: the newest run that the machine has forgotten
    */
   uint64_t newest_forgotten;
+  /*
+   * where the last restore or recovery continued; 0: there was none
+   */
+  uint64_t rewound_index;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0 }
+    , 0, 0, 0, 0 }
 
 
 struct  Raftoral__Engine__NamespaceRecord__DataEntry
@@ -710,10 +724,55 @@ struct  Raftoral__Engine__Slot
    * not 0: the run waits for the slot since then
    */
   int64_t waiting_milliseconds;
+  /*
+   * it waits in the order of its fairness key, because the limit has no attribute
+   */
+  protobuf_c_boolean takes_turns;
 };
 #define RAFTORAL__ENGINE__SLOT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__slot__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * An attempt that a worker was executing when its run ended.
+ */
+struct  Raftoral__Engine__LingeringAttempt
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__TaskToken *token;
+  char *activity_id;
+  Raftoral__Engine__Slot *slot;
+  /*
+   * when it times out without a further heartbeat
+   */
+  int64_t due_milliseconds;
+  /*
+   * when it times out in any case
+   */
+  int64_t expires_milliseconds;
+  int64_t heartbeat_timeout_milliseconds;
+};
+#define RAFTORAL__ENGINE__LINGERING_ATTEMPT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__lingering_attempt__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string, NULL, 0, 0, 0 }
+
+
+/*
+ * A step by which a parent lends its slot to a child.
+ */
+struct  Raftoral__Engine__SlotLoan
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__LoanStep step;
+  /*
+   * of the receiver
+   */
+  char *workflow_id;
+};
+#define RAFTORAL__ENGINE__SLOT_LOAN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__slot_loan__descriptor) \
+    , RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_ASK, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1116,6 +1175,17 @@ struct  Raftoral__Engine__UpdateExecution
     , NULL }
 
 
+struct  Raftoral__Engine__ResetExecution__LastChildRunsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define RAFTORAL__ENGINE__RESET_EXECUTION__LAST_CHILD_RUNS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_execution__last_child_runs_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
 struct  Raftoral__Engine__ResetExecution
 {
   ProtobufCMessage base;
@@ -1137,10 +1207,15 @@ struct  Raftoral__Engine__ResetExecution
    * From protocol level 7 on, `forgotten` has the ended runs that continued the one to reset, and this is the run after them.
    */
   char *next_run_id;
+  /*
+   * From protocol level 8 on: the last run of each open child that has had several, by the id of its first run.
+   */
+  size_t n_last_child_runs;
+  Raftoral__Engine__ResetExecution__LastChildRunsEntry **last_child_runs;
 };
 #define RAFTORAL__ENGINE__RESET_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 /*
@@ -1699,6 +1774,19 @@ struct  Raftoral__Engine__ExecutionState
    */
   Raftoral__Engine__Slot *slot;
   /*
+   * From protocol level 8 on. A loan is named by the entry that made it.
+   */
+  /*
+   * not 0: a child has the slot
+   */
+  uint64_t lent_index;
+  /*
+   * not 0: the slot goes back to the parent, and counts until then
+   */
+  uint64_t borrowed_index;
+  size_t n_lingering_attempts;
+  Raftoral__Engine__LingeringAttempt **lingering_attempts;
+  /*
    * none: its code has run without a failure the last time
    */
   Raftoral__Engine__Trouble *trouble;
@@ -1737,7 +1825,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -1876,10 +1964,11 @@ struct  Raftoral__Engine__PendingChild
   Temporal__Api__Common__V1__WorkflowExecution *execution;
   char *workflow_type;
   Temporal__Api__Enums__V1__ParentClosePolicy parent_close_policy;
+  protobuf_c_boolean asks_for_slot;
 };
 #define RAFTORAL__ENGINE__PENDING_CHILD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__pending_child__descriptor) \
-    , 0, 0, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED }
+    , 0, 0, NULL, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__PARENT_CLOSE_POLICY__PARENT_CLOSE_POLICY_UNSPECIFIED, 0 }
 
 
 typedef enum {
@@ -1889,6 +1978,8 @@ typedef enum {
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CANCEL = 6,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_CHILD_END = 7,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_PARENT_CLOSED = 8,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_LOAN = 10,
+  RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_ADOPTION = 11,
   RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT_COMPLETION = 80
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__OUTGOING_MESSAGE__CONTENT__CASE)
 } Raftoral__Engine__OutgoingMessage__ContentCase;
@@ -1912,6 +2003,8 @@ struct  Raftoral__Engine__OutgoingMessage
     Temporal__Api__Command__V1__RequestCancelExternalWorkflowExecutionCommandAttributes *cancel;
     Raftoral__Engine__ChildEnd *child_end;
     Raftoral__Engine__ParentClosed *parent_closed;
+    Raftoral__Engine__SlotLoan *loan;
+    Raftoral__Engine__Adoption *adoption;
     Raftoral__Engine__OperationCompletion *completion;
   };
 };
@@ -1935,6 +2028,23 @@ struct  Raftoral__Engine__ChildEnd
 #define RAFTORAL__ENGINE__CHILD_END__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__child_end__descriptor) \
     , 0, NULL }
+
+
+/*
+ * The run of a reset takes over a child that the entry of the reset had no room for.
+ */
+struct  Raftoral__Engine__Adoption
+{
+  ProtobufCMessage base;
+  Raftoral__Engine__PendingChild *child;
+  /*
+   * the last run of the child that is known
+   */
+  char *run_id;
+};
+#define RAFTORAL__ENGINE__ADOPTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__adoption__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__ParentClosed
@@ -2401,6 +2511,44 @@ Raftoral__Engine__Slot *
 void   raftoral__engine__slot__free_unpacked
                      (Raftoral__Engine__Slot *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__LingeringAttempt methods */
+void   raftoral__engine__lingering_attempt__init
+                     (Raftoral__Engine__LingeringAttempt         *message);
+size_t raftoral__engine__lingering_attempt__get_packed_size
+                     (const Raftoral__Engine__LingeringAttempt   *message);
+size_t raftoral__engine__lingering_attempt__pack
+                     (const Raftoral__Engine__LingeringAttempt   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__lingering_attempt__pack_to_buffer
+                     (const Raftoral__Engine__LingeringAttempt   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__LingeringAttempt *
+       raftoral__engine__lingering_attempt__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__lingering_attempt__free_unpacked
+                     (Raftoral__Engine__LingeringAttempt *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__SlotLoan methods */
+void   raftoral__engine__slot_loan__init
+                     (Raftoral__Engine__SlotLoan         *message);
+size_t raftoral__engine__slot_loan__get_packed_size
+                     (const Raftoral__Engine__SlotLoan   *message);
+size_t raftoral__engine__slot_loan__pack
+                     (const Raftoral__Engine__SlotLoan   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__slot_loan__pack_to_buffer
+                     (const Raftoral__Engine__SlotLoan   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__SlotLoan *
+       raftoral__engine__slot_loan__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__slot_loan__free_unpacked
+                     (Raftoral__Engine__SlotLoan *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__AdmitRun methods */
 void   raftoral__engine__admit_run__init
                      (Raftoral__Engine__AdmitRun         *message);
@@ -2746,6 +2894,9 @@ Raftoral__Engine__UpdateExecution *
 void   raftoral__engine__update_execution__free_unpacked
                      (Raftoral__Engine__UpdateExecution *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ResetExecution__LastChildRunsEntry methods */
+void   raftoral__engine__reset_execution__last_child_runs_entry__init
+                     (Raftoral__Engine__ResetExecution__LastChildRunsEntry         *message);
 /* Raftoral__Engine__ResetExecution methods */
 void   raftoral__engine__reset_execution__init
                      (Raftoral__Engine__ResetExecution         *message);
@@ -3452,6 +3603,25 @@ Raftoral__Engine__ChildEnd *
 void   raftoral__engine__child_end__free_unpacked
                      (Raftoral__Engine__ChildEnd *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Adoption methods */
+void   raftoral__engine__adoption__init
+                     (Raftoral__Engine__Adoption         *message);
+size_t raftoral__engine__adoption__get_packed_size
+                     (const Raftoral__Engine__Adoption   *message);
+size_t raftoral__engine__adoption__pack
+                     (const Raftoral__Engine__Adoption   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__adoption__pack_to_buffer
+                     (const Raftoral__Engine__Adoption   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Adoption *
+       raftoral__engine__adoption__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__adoption__free_unpacked
+                     (Raftoral__Engine__Adoption *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ParentClosed methods */
 void   raftoral__engine__parent_closed__init
                      (Raftoral__Engine__ParentClosed         *message);
@@ -3613,6 +3783,12 @@ typedef void (*Raftoral__Engine__ConfigureQueue_Closure)
 typedef void (*Raftoral__Engine__Slot_Closure)
                  (const Raftoral__Engine__Slot *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__LingeringAttempt_Closure)
+                 (const Raftoral__Engine__LingeringAttempt *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__SlotLoan_Closure)
+                 (const Raftoral__Engine__SlotLoan *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__AdmitRun_Closure)
                  (const Raftoral__Engine__AdmitRun *message,
                   void *closure_data);
@@ -3669,6 +3845,9 @@ typedef void (*Raftoral__Engine__ListPosition_Closure)
                   void *closure_data);
 typedef void (*Raftoral__Engine__UpdateExecution_Closure)
                  (const Raftoral__Engine__UpdateExecution *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ResetExecution__LastChildRunsEntry_Closure)
+                 (const Raftoral__Engine__ResetExecution__LastChildRunsEntry *message,
                   void *closure_data);
 typedef void (*Raftoral__Engine__ResetExecution_Closure)
                  (const Raftoral__Engine__ResetExecution *message,
@@ -3784,6 +3963,9 @@ typedef void (*Raftoral__Engine__OutgoingMessage_Closure)
 typedef void (*Raftoral__Engine__ChildEnd_Closure)
                  (const Raftoral__Engine__ChildEnd *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__Adoption_Closure)
+                 (const Raftoral__Engine__Adoption *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__ParentClosed_Closure)
                  (const Raftoral__Engine__ParentClosed *message,
                   void *closure_data);
@@ -3809,6 +3991,7 @@ typedef void (*Raftoral__Engine__PendingTimer_Closure)
 /* --- descriptors --- */
 
 extern const ProtobufCEnumDescriptor    raftoral__engine__queue_kind__descriptor;
+extern const ProtobufCEnumDescriptor    raftoral__engine__loan_step__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor;
@@ -3825,6 +4008,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__sear
 extern const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__lingering_attempt__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__slot_loan__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__admit_run__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__end_count__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_deployment__descriptor;
@@ -3845,6 +4030,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__report_trouble__descri
 extern const ProtobufCMessageDescriptor raftoral__engine__list_position__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_runs_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_runs__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_run__descriptor;
@@ -3882,6 +4068,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__parent_execution__desc
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_child__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__outgoing_message__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__child_end__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__adoption__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__parent_closed__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__workflow_update__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__pending_workflow_task__descriptor;

@@ -598,10 +598,11 @@ struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueRequest
   char *worker_instance_key;
   ProtobufCBinaryData worker_version_capabilities;
   ProtobufCBinaryData deployment_options;
+  char *binary_checksum;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__POLL_WORKFLOW_TASK_QUEUE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__poll_workflow_task_queue_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL} }
+    , (char *)protobuf_c_empty_string, NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, (char *)protobuf_c_empty_string }
 
 
 struct  Temporal__Api__Workflowservice__V1__PollWorkflowTaskQueueResponse__QueriesEntry

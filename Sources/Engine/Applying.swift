@@ -33,7 +33,9 @@ extension ExecutionMachine {
             if case .start(let start) = command, !enter(start.namespace) {
                 throw .invalid("the namespace '\(start.namespace)' does not exist")
             }
-            if let run = enter(Target(command)) { change.allow(receivers(of: command, run)) }
+            if let run = enter(Target(command)) {
+                change.allow(affordable(receivers(of: command, run), beside: run, lookUp))
+            }
             result = try perform(command, &change)
         } catch {
             result = .refused(error)
@@ -69,7 +71,9 @@ extension ExecutionMachine {
         var result = ExecutionResult.done
         do throws(ExecutionRejection) {
             guard enter(context.namespace) else { throw .namespaceNotFound(context.namespace) }
-            if let run = enter(Target(command)) { change.allow(receivers(of: command, run)) }
+            if let run = enter(Target(command)) {
+                change.allow(affordable(receivers(of: command, run), beside: run, lookUp))
+            }
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
         } catch {
             result = .refused(error)
@@ -190,15 +194,18 @@ extension ExecutionMachine {
                 try run.startActivity(start, &change)
             }
         case .returnActivity(let back):
+            if noteLingering(ActivityTarget(token: back.token), hasEnded: true, &change) { return .done }
             return try update(task(back.token.run), &change) { run, change throws(ExecutionRejection) in
                 try run.returnActivity(back.token, &change)
             }
         case .endActivity(let end):
-            return try update(activityRun(end.target), &change) { run, change throws(ExecutionRejection) in
+            return try update(activityRun(end.target, hasEnded: true, &change), &change) {
+                run, change throws(ExecutionRejection) in
                 try run.endActivity(end, &change)
             }
         case .heartbeat(let heartbeat):
-            return try update(activityRun(heartbeat.target), &change) { run, change throws(ExecutionRejection) in
+            return try update(activityRun(heartbeat.target, hasEnded: false, &change), &change) {
+                run, change throws(ExecutionRejection) in
                 try run.heartbeat(heartbeat, &change)
             }
         case .raiseLevel(let raise):
@@ -251,7 +258,7 @@ extension ExecutionMachine {
             return .done
         case .admit(let admission):
             return try update(task(admission.run), &change) { run, change throws(ExecutionRejection) in
-                admission.onlyCounts ? run.countForLimit() : try run.admit(&change)
+                admission.onlyCounts ? run.countForLimit(rules) : try run.admit(&change)
             }
         case .putEndpoint(let put):
             try endpoints.apply(put, namespaces, at: change.now)

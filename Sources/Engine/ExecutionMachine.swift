@@ -262,10 +262,19 @@ public final class ExecutionMachine {
         return run
     }
 
-    func activityRun(_ target: ActivityTarget) throws(ExecutionRejection) -> Execution {
-        if let token = target.token { return try task(token.run) }
-        let execution = Temporal.WorkflowExecution(workflowID: target.workflowID, runID: target.runID)
-        return try run(ofActivity: target.activityID, in: execution)
+    /// The run of the attempt that a worker reports about. A report that comes after the end of the run is refused, but still
+    /// tells whether the attempt needs its slot.
+    func activityRun(_ target: ActivityTarget, hasEnded: Bool, _ change: inout Change) throws(ExecutionRejection)
+        -> Execution
+    {
+        do throws(ExecutionRejection) {
+            if let token = target.token { return try task(token.run) }
+            let execution = Temporal.WorkflowExecution(workflowID: target.workflowID, runID: target.runID)
+            return try run(ofActivity: target.activityID, in: execution)
+        } catch {
+            noteLingering(target, hasEnded: hasEnded, &change)
+            throw error
+        }
     }
 
     /// Whether the other machine has the same state, apart from the runs: which of them it has in memory is its own matter.

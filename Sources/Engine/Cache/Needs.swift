@@ -37,7 +37,7 @@ enum Target {
         self = execution.map { .workflow(id: $0.workflowID, runID: chain.isEmpty ? $0.runID : "") } ?? .none
     }
 
-    private init(_ activity: ActivityTarget) {
+    init(_ activity: ActivityTarget) {
         self =
             activity.token.map { .task($0.run) }
             ?? Self(activity.activityID, of: .init(workflowID: activity.workflowID, runID: activity.runID))
@@ -158,7 +158,7 @@ extension ExecutionMachine {
         else { return }
         let time = max(milliseconds, newestMilliseconds)
         let run = need(target, at: time, &needs)
-        if let run { for name in receivers(of: command, run) { need(name, at: time, &needs) } }
+        if let run { _ = affordable(receivers(of: command, run), beside: run) { need($0, at: time, &needs) } }
         guard case .reset(let reset) = command else { return }
         var histories: [LogIndex] = []
         readRuns(of: reset, in: namespace) {
@@ -182,7 +182,7 @@ extension ExecutionMachine {
         guard let target = Target(command).name(in: namespace.number), let run = need(target, at: time, &needs) else {
             return
         }
-        for name in receivers(of: command, run) { need(name, at: time, &needs) }
+        _ = affordable(receivers(of: command, run), beside: run) { need($0, at: time, &needs) }
     }
 
     @discardableResult
@@ -245,6 +245,9 @@ extension Execution {
         case .cancel(let cancel): names(cancel.execution)
         case .childEnd(let end): [.index(end.run)]
         case .parentClosed(let closed): names(closed.child)
+        case .loan(let loan): names(.init(workflowID: loan.workflowID))
+        case .adoption(let adoption):
+            names(.init(workflowID: adoption.child.execution.workflowID, runID: adoption.runID))
         case .completion(let completion): [completion.caller.name]
         }
     }

@@ -46,6 +46,8 @@ package final class RunCache {
     package private(set) var byteCount = 0
     /// Of the changed runs. A large one counts in part: a batch after each of its changes would free nothing.
     package private(set) var changedByteCount = 0
+    /// Of the changed runs in full.
+    package private(set) var pinnedByteCount = 0
     package private(set) var evictedCount: UInt64 = 0
 
     /// Runs that eviction passes in one turn.
@@ -116,12 +118,14 @@ package final class RunCache {
     func didChange(_ run: Execution) {
         if run.cached.isChanged {
             changedByteCount -= min(run.cached.byteCount, 1 << 20)
+            pinnedByteCount -= run.cached.byteCount
         } else {
             run.cached.isChanged = true
             changed.append(run)
         }
         measure(run)
         changedByteCount += min(run.cached.byteCount, 1 << 20)
+        pinnedByteCount += run.cached.byteCount
     }
 
     func measure(_ run: Execution) {
@@ -143,7 +147,7 @@ package final class RunCache {
         takenBatch += 1
         let taken = changed.ordered { $0.id.index < $1.id.index }
         for run in taken { (run.cached.isChanged, run.cached.batch) = (false, takenBatch) }
-        (changed, changedByteCount) = ([], 0)
+        (changed, changedByteCount, pinnedByteCount) = ([], 0, 0)
         written += taken
         return taken
     }

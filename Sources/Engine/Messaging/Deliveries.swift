@@ -70,11 +70,13 @@ extension ExecutionMachine {
             }
         case .parentClosed(let closed): deliver(closed, from: sender, &change)
         case .completion(let completion): deliver(completion, from: sender, &change)
+        case .loan(let loan): deliver(loan, from: sender, &change)
+        case .adoption(let adoption): deliver(adoption, from: sender, &change)
         case nil: return
         }
     }
 
-    private func isParent(_ run: Execution, of child: Execution) -> Bool { child.state.parent?.run == run.id.index }
+    func isParent(_ run: Execution, of child: Execution) -> Bool { child.state.parent?.run == run.id.index }
 
     // MARK: - Children
 

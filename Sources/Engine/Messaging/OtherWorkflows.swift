@@ -79,7 +79,7 @@ extension OutgoingMessage {
         case .signal(let signal): signal.input.count + signal.header.count
         case .childEnd(let end): end.event.attributes?.payloadByteCount ?? 0
         case .completion(let completion): completion.outcome?.content.count ?? 0
-        case .cancel, .parentClosed, nil: 0
+        case .cancel, .parentClosed, .loan, .adoption, nil: 0
         }
     }
 }

@@ -100,6 +100,10 @@ extension Execution {
                         externalWorkflowExecution: other,
                         identity: request.identity))
             ], links: request.links, &change)
+        // A run that waits for a limit has not begun either.
+        if waitsForLimit, change.rules.cancelsWaitingRuns {
+            close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
+        }
         return .done
     }
 

@@ -204,7 +204,7 @@ extension ExecutionMachine {
 
     package func exists(_ run: Execution, in namespace: Namespace?, at milliseconds: Int64) -> Bool {
         guard let namespace, !namespace.isDeleted else { return false }
-        if run.isRunning || !run.state.outbox.isEmpty || run.state.hasOpenCalls { return true }
+        if run.isRunning || !run.state.outbox.isEmpty || run.state.hasOpenCalls || run.state.keepsSlots { return true }
         return !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
     }
 

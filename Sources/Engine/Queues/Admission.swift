@@ -36,8 +36,11 @@ extension Execution {
         return (inherited + [own]).suffix(Self.ancestorSlotCountMax)
     }
 
-    private func slot(under limit: QueueSettings) -> Slot {
-        let json = limit.keyLimit == nil ? nil : state.request.searchAttributes?.indexedFields[limit.attribute]?.data
+    private func slot(under limit: QueueSettings) -> Slot { slot(of: state.request, under: limit) }
+
+    private func slot(of request: Temporal.StartWorkflowExecutionRequest, under limit: QueueSettings) -> Slot {
+        let type = request.workflowType?.name ?? ""
+        let json = limit.keyLimit == nil ? nil : request.searchAttributes?.indexedFields[limit.attribute]?.data
         let texts = (json.flatMap(SearchAttributeValue.init)?.scalars ?? []).map { scalar in
             switch scalar {
             case .text(let text): SearchAttributeValue.unescaped(text)
@@ -65,13 +68,16 @@ extension Execution {
         if space.slotCounts.waiting[UTF8Key(type)] == nil, space.slotCounts.hasRoom(limit, for: slot) {
             state.slot = slot
         } else {
-            wait(for: slot, under: limit, since: max(1, change.now))
+            wait(for: slot, under: limit, since: max(1, change.now), change.rules)
         }
         return !waitsForLimit
     }
 
-    private func wait(for slot: Slot, under limit: QueueSettings, since milliseconds: Int64) {
-        state.slot = Slot(queue: slot.queue, key: slot.key, waitingMilliseconds: milliseconds)
+    private func wait(for slot: Slot, under limit: QueueSettings, since milliseconds: Int64, _ rules: Rules) {
+        state.slot = Slot(
+            queue: slot.queue, key: slot.key, waitingMilliseconds: milliseconds,
+            takesTurns: rules.admitsFairly && limit.keyLimit == nil)
+        if rules.lendsSlots { askParentForSlot() }
         let text =
             "\(waitsBehindAncestor ? "its ancestor's" : "the") limit of \(type)"
             + (limit.keyLimit == nil ? "" : " for \(limit.attribute) = \(slot.key)")
@@ -107,35 +113,61 @@ extension Execution {
     }
 
     /// The limit is younger than the run, or has another attribute now.
-    func countForLimit() -> ExecutionResult {
+    func countForLimit(_ rules: Rules) -> ExecutionResult {
         guard let limit else { return .done }
         if let old = state.slot, old.isAwaited {
-            wait(for: slot(under: limit), under: limit, since: old.waitingMilliseconds)
+            wait(for: slot(under: limit), under: limit, since: old.waitingMilliseconds, rules)
         } else if hasBegun {
             state.slot = slot(under: limit)
+            (state.lentIndex, state.borrowedIndex) = (0, 0)
+            offerSlot()
         }
         return .done
     }
 
     private var hasBegun: Bool { state.firstTaskMilliseconds == 0 || state.workflowTask != nil || state.slot != nil }
 
-    /// The run continues or retries `former`, and so keeps its place among the running ones.
-    func inheritSlot(of former: Execution) {
-        guard let limit, former.hasBegun, former.type.isExactly(type) else { return }
+    /// Whether a run with this request may take over the slot of this one.
+    func passesSlot(to next: Temporal.StartWorkflowExecutionRequest) -> Bool {
+        guard let limit, hasBegun, state.lentIndex == 0 else { return false }
+        // The key of a slot is out of date while the runs are being counted, and after its attribute was removed.
+        let isCurrent = limit.countingIndex == 0 && limit.keyLimit != nil
+        return slot(of: next, under: limit).isSame(as: (isCurrent ? state.slot : nil) ?? slot(under: limit))
+    }
+
+    /// The run continues or retries `former`, and so keeps its slot.
+    func inheritSlot(of former: Execution, _ rules: Rules) {
+        guard let limit, former.hasBegun, former.type.isExactly(type),
+            !rules.comparesSlotKeys || former.passesSlot(to: state.request)
+        else { return }
         state.slot = (limit.countingIndex == 0 ? former.state.slot : nil) ?? slot(under: limit)
     }
 
-    /// The slot of the run that a reset makes of this one. It has work under way, and so cannot wait.
-    func slot(afterReplacing newest: Execution?) throws(ExecutionRejection) -> Slot? {
-        guard let limit, let space else { return nil }
-        if let held = newest?.activeSlot, !held.isAwaited, held.queue.isExactly(type), limit.countingIndex == 0 {
-            return held
+    /// Gives a slot to the run that a reset makes of this one. It has work under way, and so cannot wait.
+    func giveSlot(to restored: inout ExecutionState, replacing newest: Execution?, _ rules: Rules)
+        throws(ExecutionRejection)
+    {
+        guard let limit, let space else { return }
+        let wanted = slot(of: rules.comparesSlotKeys ? restored.request : state.request, under: limit)
+        var hasRoom = space.slotCounts.hasRoom(limit, for: wanted)
+        if let newest, newest.isRunning, let held = newest.state.slot, !held.isAwaited, held.queue.isExactly(type),
+            limit.countingIndex == 0
+        {
+            if !rules.comparesSlotKeys || newest === self || limit.keyLimit == nil || held.isSame(as: wanted) {
+                (restored.slot, restored.lentIndex) = (held, newest.state.lentIndex)
+                if newest.state.firstRunID == state.firstRunID { restored.borrowedIndex = newest.state.borrowedIndex }
+                return
+            }
+            // The end of the running workflow makes room in the limit of the whole type.
+            if newest.state.lentIndex == 0, newest.state.borrowedIndex == 0 {
+                hasRoom = space.slotCounts.hasRoom(limit, key: wanted.key)
+            }
         }
-        guard space.slotCounts.hasRoom(limit, for: slot(under: limit)) else {
+        guard hasRoom else {
             throw .exhausted(
                 "workflow '\(state.request.workflowID)' cannot be reset now: as many runs of '\(type)' run as their limit allows. "
                     + "Try again later, or raise the limit")
         }
-        return slot(under: limit)
+        restored.slot = wanted
     }
 }

@@ -51,6 +51,13 @@ package struct SlotCounts: Equatable {
 
 extension Slot {
     package var isAwaited: Bool { waitingMilliseconds != 0 }
+
+    func isSame(as other: Slot) -> Bool { queue.isExactly(other.queue) && key.isExactly(other.key) }
+}
+
+extension ExecutionState {
+    /// Whether limits count the run, or one of its attempts, also after its end.
+    package var keepsSlots: Bool { borrowedIndex > 0 || !lingeringAttempts.isEmpty }
 }
 
 extension Dictionary where Value == Int {
@@ -68,10 +75,12 @@ extension Dictionary where Value == Int {
 extension Execution {
     /// For the store, which keeps the counts.
     package var slots: [(slot: Slot, isOfRuns: Bool)] {
-        activities.compactMap { $0.slot.map { ($0, false) } } + (activeSlot.map { [($0, true)] } ?? [])
+        let attempts = activities.compactMap(\.slot) + state.lingeringAttempts.compactMap(\.slot)
+        return attempts.map { ($0, false) } + (activeSlot.map { [($0, true)] } ?? [])
     }
 
-    var activeSlot: Slot? { isRunning ? state.slot : nil }
+    /// A slot that is on loan counts for the child alone, until the parent has it back.
+    var activeSlot: Slot? { (isRunning || state.borrowedIndex > 0) && state.lentIndex == 0 ? state.slot : nil }
 
     // MARK: - Activities
 

@@ -86,7 +86,10 @@ extension ForgottenRun {
     public init(successor run: Execution, for request: Temporal.ResetWorkflowExecutionRequest) {
         let history = run.history
         var events: [UInt8] = []
-        for id in 1..<history.count where request.reapplies(history.event(id)?.eventType ?? .unspecified) {
+        for id in 1..<history.count {
+            guard let event = history.event(id)?.attributes,
+                request.reapplies(event.eventType) || event.joinedStart != nil
+            else { continue }
             events += history.slice(from: id, through: id)
         }
         // The real last event has the input of the next run, which may be large. That of the last run is not read.

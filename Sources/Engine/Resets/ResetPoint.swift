@@ -5,9 +5,20 @@ struct ResetPoint {
     let scheduledEventID: Int64
     /// Nil: no worker had the task yet.
     let startedEventID: Int64?
+    /// The event that has scheduled the task, if the history does not have it.
+    private(set) var unstoredEvent: Temporal.HistoryEvent.Attributes?
 
     /// Nil: no task was pending just before this event.
-    init?(before eventID: Int64, in history: EventLog) {
+    init?(before eventID: Int64, of run: Execution, _ rules: Rules) {
+        let history = run.history
+        // Readers see the events of the pending task before they are stored.
+        if rules.resetsToPendingTasks, let task = run.state.workflowTask,
+            eventID > max(history.count, task.scheduledEventID), eventID <= run.visibleEventCount + 1
+        {
+            (scheduledEventID, startedEventID) = (task.scheduledEventID, nil)
+            unstoredEvent = task.isTransient ? run.unstoredEvents(of: task).first?.attributes : nil
+            return
+        }
         guard eventID > 1, eventID <= history.count else { return nil }
         var started: Int64?
         for id in (1..<eventID).reversed() {

@@ -17,17 +17,18 @@ extension ExecutionMachine {
         }
         let chain = try chain(of: reset, forgotten)
         let base = chain[0]
-        let finishID = request.workflowTaskFinishEventID
-        guard let point = ResetPoint(before: finishID, in: base.history) else {
+        let finishID = min(request.workflowTaskFinishEventID, base.history.nextEventID)
+        guard let point = ResetPoint(before: request.workflowTaskFinishEventID, of: base, rules) else {
             throw .invalid(
-                "event \(finishID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
+                "event \(request.workflowTaskFinishEventID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
             )
         }
         try requireCapacity(replacing: newest?.isRunning == true ? 1 : 0, change)
-        try requireChildren(of: base, before: finishID)
+        let children = findChildren(of: base, for: reset, in: scope, lookUp)
+        if let lost = children.lost { throw .resultUnknown(ofChild: lost) }
         try requireRoom(for: chain, request)
         var restored = base.restored(before: finishID, reset, change)
-        restored.slot = try base.slot(afterReplacing: newest)
+        try base.giveSlot(to: &restored, replacing: newest, rules)
         let optionEvents = try restored.takeOptions(of: base.state, request, in: scope)
         // Its parent may have been reset since.
         if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
@@ -39,8 +40,12 @@ extension ExecutionMachine {
         }
         // The end of a run makes the machine forget others, and children of this one may be among them.
         change.evicts = false
+        // Their callers may have heard that they are admitted, although the history does not have them yet.
+        let keepsUpdates = rules.resetsKeepRequests && request.reapplies(.workflowExecutionUpdateAdmitted)
+        let admitted = keepsUpdates ? chain[chain.count - 1].state.updates.filter { $0.request != nil } : []
         // First, because it puts the signals into the history that have waited for the end of a workflow task.
         if let newest, newest.isRunning {
+            if restored.borrowedIndex > 0 { newest.state.borrowedIndex = 0 }
             update(newest, &change) { $0.terminate(forResetOf: base, request.reason, &$1) }
         }
         let run = insert(restored, change)
@@ -49,18 +54,20 @@ extension ExecutionMachine {
         return update(run, &change) { run, change in
             run.failTask(at: point, of: base, request.reason, change)
             for later in chain {
-                for id in (later === base ? finishID : 1)...later.history.count {
+                for id in (later === base ? finishID : 1)..<later.history.nextEventID {
                     guard let event = later.history.event(id), let attributes = event.attributes else { continue }
                     if later === base { run.reapply(answer: attributes, change) }
                     if later === base, !request.resetReapplyExcludeTypes.contains(.nexus) {
                         run.reapply(operationEvent: event, change)
                     }
                     if request.reapplies(attributes.eventType) { run.reapply(input: attributes, event.links, change) }
+                    if rules.resetsKeepRequests { run.reapply(joinedStart: attributes, event.links, change) }
                 }
             }
             for (event, links) in optionEvents { run.append(event, change, links: links) }
+            for update in admitted where !run.knowsUpdate(update.updateID, rules) { run.state.updates.append(update) }
+            adopt(children, for: run, &change)
             run.didChangeOutbox()
-            for child in run.state.children { report(child, to: run, &change) }
             run.scheduleWorkflowTask(&change)
             return .started(run.id.index, runID: run.state.runID, isNew: true)
         }
@@ -102,13 +109,17 @@ extension ExecutionMachine {
         hasHistory: (Execution) -> Bool
     ) -> (runs: [Execution], isWhole: Bool) {
         let wanted = reset.request.workflowExecution ?? Temporal.WorkflowExecution()
-        let hasBrought = !reset.forgotten.isEmpty || reset.pieceByteCount > 0
+        let hasBrought =
+            !reset.forgotten.isEmpty || reset.pieceByteCount > 0
+            || rules.resetsSkipDeletedRuns && !reset.nextRunID.isEmpty
         var (runs, next): ([Execution], String?) = ([], wanted.runID)
         while let runID = next {
-            guard runs.count < 8,
+            guard runs.count < (rules.boundsEntries ? 3 : 8) else { return (runs, false) }
+            guard
                 let run = lookUp(RunName(workflowID: wanted.workflowID, runID: runID, in: namespace.number)),
-                isRun(run, of: wanted.workflowID, in: namespace.number), hasHistory(run)
-            else { return (runs, false) }
+                isRun(run, of: wanted.workflowID, in: namespace.number)
+            else { return (runs, rules.resetsSkipDeletedRuns) }
+            guard hasHistory(run) else { return (runs, false) }
             next = runs.isEmpty && hasBrought ? (reset.nextRunID.isEmpty ? nil : reset.nextRunID) : run.continuedRunID
             runs.append(run)
         }
@@ -123,16 +134,14 @@ extension ExecutionMachine {
         guard let base = storedChain(of: reset, in: namespace, lookUp, hasHistory: hasHistory).runs.first else {
             return
         }
-        let children =
-            base.openChildren(before: reset.request.workflowTaskFinishEventID) + base.state.children.map(\.execution)
-        for child in children where !child.runID.isEmpty { _ = lastRun(of: child, in: namespace, lookUp) }
+        _ = findChildren(of: base, for: reset, in: namespace, lookUp)
     }
 
     /// A new run with too long a history would be terminated at once, after the reset has terminated the running one.
     private func requireRoom(for chain: [Execution], _ request: Temporal.ResetWorkflowExecutionRequest)
         throws(ExecutionRejection)
     {
-        let finishID = request.workflowTaskFinishEventID
+        let finishID = min(request.workflowTaskFinishEventID, chain[0].history.nextEventID)
         // With room for the events of the reset itself, and of the first workflow task.
         var count = finishID + 8 + Int64(request.postResetOperations.count)
         var byteCount =
@@ -140,12 +149,15 @@ extension ExecutionMachine {
         for operation in request.postResetOperations { byteCount += operation.encoded().count }
         for run in chain {
             let isBase = run === chain[0]
-            for id in (isBase ? finishID : 1)...run.history.count {
+            for id in (isBase ? finishID : 1)..<run.history.nextEventID {
                 guard let event = run.history.event(id)?.attributes else { continue }
                 let isAnswer =
                     isBase
                     && (event.answeredMessage ?? event.endedChild ?? event.answeredOperation ?? finishID) < finishID
-                guard isAnswer || request.reapplies(event.eventType) else { continue }
+                guard
+                    isAnswer || request.reapplies(event.eventType)
+                        || rules.resetsKeepRequests && event.joinedStart != nil
+                else { continue }
                 count += 1
                 byteCount += run.history.slice(from: id, through: id).count
             }
@@ -157,54 +169,6 @@ extension ExecutionMachine {
             "the new run of workflow '\(chain[0].request.workflowID)' would begin with \(count) events of \(byteCount) bytes, "
                 + "more than a history may have: reset a later run, or exclude signals or updates")
     }
-
-    // MARK: - Children
-
-    /// The last run of the chain that `child` began, unless it is gone.
-    private func lastRun(
-        of child: Temporal.WorkflowExecution, in namespace: Namespace, _ lookUp: (RunName) -> Execution?
-    ) -> Execution? {
-        func run(_ runID: String) -> Execution? {
-            lookUp(RunName(workflowID: child.workflowID, runID: runID, in: namespace.number)).flatMap {
-                isRun($0, of: child.workflowID, in: namespace.number) ? $0 : nil
-            }
-        }
-        if let newest = run(""), newest.state.firstRunID == child.runID { return newest }
-        var last = run(child.runID)
-        while let current = last {
-            if current.state.resetRun > 0 {
-                last = lookUp(.index(current.state.resetRun))
-            } else if let next = current.nextRunID {
-                last = run(next)
-            } else {
-                break
-            }
-        }
-        return last
-    }
-
-    /// A guess at how a child has ended could make its parent do the work again.
-    private func requireChildren(of base: Execution, before finishID: Int64) throws(ExecutionRejection) {
-        guard let lost = base.openChildren(before: finishID).first(where: { lastRun(of: $0, in: scope, lookUp) == nil })
-        else { return }
-        throw .precondition(
-            "the result of child '\(lost.workflowID)' is not known any more: reset a later run, or to an event before the child"
-        )
-    }
-
-    /// A running child reports to the new run from now on. One that has ended has reported to a run that is over.
-    private func report(_ child: PendingChild, to run: Execution, _ change: inout Change) {
-        guard !child.execution.runID.isEmpty, let last = lastRun(of: child.execution, in: scope, lookUp) else { return }
-        if let event = last.history.event(last.history.count)?.attributes,
-            let end = last.childEnd(event, child.initiatedEventID)
-        {
-            return run.record([end], &change)
-        }
-        update(last, &change) { child, _ in
-            child.state.parent?.run = run.id.index
-            return .done
-        }
-    }
 }
 
 extension Execution {
@@ -213,20 +177,6 @@ extension Execution {
 
     /// The run that has continued this one as new, retried it, or followed it by cron.
     public var nextRunID: String? { history.event(history.count)?.attributes?.nextRunID }
-
-    /// The children from before event `finishID` whose ends the history does not have.
-    fileprivate func openChildren(before finishID: Int64) -> [Temporal.WorkflowExecution] {
-        var open: [Temporal.ChildWorkflowExecutionStartedEventAttributes] = []
-        for id in 1...history.count {
-            let event = history.event(id)?.attributes
-            if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
-            {
-                open.append(child)
-            }
-            if let ended = event?.endedChild { open.removeAll { $0.initiatedEventID == ended } }
-        }
-        return open.compactMap(\.workflowExecution)
-    }
 
     /// What the run was just before event `finishID`. Its timeouts begin again.
     fileprivate func restored(
@@ -240,6 +190,10 @@ extension Execution {
             parent: state.parent,
             root: state.root, lastCompletionResult: state.lastCompletionResult,
             resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
+        if change.rules.resetsKeepRequests {
+            restored.signalRequestIDs = Array(state.signalRequestIDs.prefix(Int(state.inheritedSignalCount)))
+            restored.inheritedSignalCount = state.inheritedSignalCount
+        }
         for id in 1..<finishID { if let event = history.event(id) { restored.replay(event, now: change.now) } }
         restored.resetPoints = state.resetPoints.filter {
             $0.runID != state.runID || $0.firstWorkflowTaskCompletedID < finishID
@@ -285,6 +239,7 @@ extension Execution {
             ).encoded(), identity: ExecutionMachine.identity,
             baseRunID: base.state.runID,
             newRunID: state.runID)
+        if let scheduled = point.unstoredEvent { append(scheduled, change) }
         if point.startedEventID == nil {
             failed.startedEventID = append(
                 .workflowTaskStartedEventAttributes(
@@ -302,6 +257,17 @@ extension Execution {
         }
         var activities: [Int64: Int64] = [:]
         appendLinked(answer, &activities, change)
+    }
+
+    /// A repetition of a start that has joined the run must find the new one. Its callbacks are inherited already.
+    fileprivate func reapply(
+        joinedStart event: Temporal.HistoryEvent.Attributes, _ links: [[UInt8]], _ change: borrowing Change
+    ) {
+        guard let joined = event.joinedStart else { return }
+        let eventID = append(event, change, links: links)
+        // The starts that joined a whole chain may be more than one run may have.
+        if state.attachedRequests.count >= Self.attachedRequestCountMax { state.attachedRequests.removeFirst() }
+        state.didAttach(joined.attachedRequestID, eventID: eventID)
     }
 
     /// A signal, or an update, which is validated and carried out again.
@@ -325,6 +291,16 @@ extension Execution {
             WorkflowUpdate(
                 updateID: updateID, request: request, admittedEventID: eventID,
                 nexusContext: request.propagatedNexusSerializationContext))
+    }
+}
+
+extension Temporal.HistoryEvent.Attributes {
+    /// Nil unless the event records a start that has found its workflow running. Other such events change options.
+    var joinedStart: Temporal.WorkflowExecutionOptionsUpdatedEventAttributes? {
+        guard case .workflowExecutionOptionsUpdatedEventAttributes(let options) = self, options.priority == nil,
+            options.versioningOverride.isEmpty, !options.unsetVersioningOverride
+        else { return nil }
+        return options
     }
 }
 

@@ -5,6 +5,7 @@ extension Execution {
     /// When the leader has to propose that the run advances. What it has to tell others is due at once, unless it was put off.
     package var wakeMilliseconds: Int64? {
         var next = isRunning ? nextDeadlineMilliseconds : cancellationDeadlineMilliseconds
+        if !state.lingeringAttempts.isEmpty, let due = lingeringDeadlineMilliseconds { next = min(due, next ?? .max) }
         if !state.callbacks.isEmpty, let callback = callbackDeadlineMilliseconds { next = min(callback, next ?? .max) }
         return state.outbox.isEmpty ? next : min(state.outboxMilliseconds, next ?? .max)
     }
@@ -27,6 +28,7 @@ extension Execution {
     func advance(_ change: inout Change) -> ExecutionResult {
         if !state.callbacks.isEmpty { advanceCallbacks(to: change.now) }
         if !isRunning { advanceCancellations(to: change.now) }
+        if !isRunning { endLingering { [now = change.now] in $0.dueMilliseconds <= now } }
         while isRunning, let due = nextDeadlineMilliseconds, due <= change.now {
             if state.expiresMilliseconds == due {
                 timeOut(&change)

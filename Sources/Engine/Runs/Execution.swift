@@ -227,6 +227,7 @@ public final class Execution {
         }
         if !state.operations.isEmpty { keepCancellations(change) }
         endWait()
+        if state.borrowedIndex > 0 { giveSlotBack() }
         state.status = status
         state.closedMilliseconds = change.now
         state.closedIndex = change.index
@@ -237,7 +238,7 @@ public final class Execution {
         if !activities.isEmpty {
             for activity in activities {
                 withdraw(activity)
-                freeSlot(of: activity)
+                if !keepLingering(activity, at: status, change) { freeSlot(of: activity) }
             }
             if change.rules.recordsDetails { state.abandonedActivities = Array(activities) }
             activities = PendingList()
@@ -335,6 +336,7 @@ public final class Execution {
         if state.trouble != nil { count += 2 * Trouble.messageByteCountMax }
         for operation in state.operations { count += operation.byteCount }
         for callback in state.callbacks { count += 500 + Int(callback.byteCount) }
+        count += state.lingeringAttempts.count * 300
         for activity in state.abandonedActivities { count += activity.byteCount }
         if kind == .activity { count += standaloneActivity.byteCount }
         if kind == .operation { count += standaloneOperation.byteCount }

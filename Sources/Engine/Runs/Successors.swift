@@ -51,7 +51,7 @@ extension ExecutionMachine {
             // The state keeps them.
             if !start.completionCallbacks.isEmpty, isTooLarge { start.completionCallbacks = [] }
             run.append(.workflowExecutionStartedEventAttributes(start), change)
-            if successor.initiator != .cronSchedule { run.inheritSlot(of: former) }
+            if successor.initiator != .cronSchedule { run.inheritSlot(of: former, rules) }
             for signal in successor.signals { run.append(.workflowExecutionSignaledEventAttributes(signal), change) }
             run.scheduleWorkflowTask(&change)
             return .done

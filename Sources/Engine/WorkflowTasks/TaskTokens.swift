@@ -43,7 +43,7 @@ extension Execution {
 
 extension TaskToken {
     /// Without encoding them, as `==` does.
-    fileprivate func isSame(as other: TaskToken) -> Bool {
+    func isSame(as other: TaskToken) -> Bool {
         scheduledEventID == other.scheduledEventID && startedIndex == other.startedIndex && check == other.check
             && workflowHash == other.workflowHash
     }

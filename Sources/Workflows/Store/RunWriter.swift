@@ -38,12 +38,12 @@ package struct RunWriter {
             else { return }
             old = (try? ExecutionState(stored: bytes)) ?? state
         }
-        let isActive = state.status == .running || !state.outbox.isEmpty || state.hasOpenCalls
+        let isActive = state.status == .running || !state.outbox.isEmpty || state.hasOpenCalls || state.keepsSlots
         let run = isActive ? view(of: state, stored) : nil
         let former = old.flatMap { $0.status == .running ? view(of: $0, stored) : nil }
         let calling = former ?? old.flatMap { $0.hasOpenCalls ? view(of: $0, stored) : nil }
         try replace(calling?.taskRows ?? [], by: run?.taskRows ?? [])
-        slots.add(-1, forSlotsOf: former)
+        slots.add(-1, forSlotsOf: former ?? old.flatMap { $0.keepsSlots ? view(of: $0, stored) : nil })
         slots.add(1, forSlotsOf: run)
         if old?.status != state.status {
             if let old { count(old, -1) }

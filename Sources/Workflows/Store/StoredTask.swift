@@ -224,11 +224,11 @@ extension Execution {
         }
     }
 
-    /// The value of the limit's attribute takes the place of the fairness key.
+    /// If the limit has an attribute, its value takes the place of the fairness key.
     private var waitingAdmission: StoredTask? {
         guard waitsForLimit, let slot = state.slot else { return nil }
         var priority = priority()
-        (priority.fairnessKey, priority.weight) = (UTF8Key(slot.key), 1)
+        if !slot.takesTurns { (priority.fairnessKey, priority.weight) = (UTF8Key(slot.key), 1) }
         return StoredTask(
             queue: TaskQueueKey(state.namespace, name: slot.queue, kind: .admission),
             position: TaskPosition(dueMilliseconds: slot.waitingMilliseconds, run: id.index, scheduledEventID: 0),

@@ -1,5 +1,6 @@
 import RaftoralEngine
 import RaftoralRouter
+import RaftoralStorage
 import RaftoralTemporalMessages
 
 /// A reset on its way into the log. The ended runs that have continued the one to reset may be any number, so what the reset needs of
@@ -29,21 +30,72 @@ final class ResetProposal {
 
     deinit { service.runs.resetByteCount -= byteCount }
 
-    /// Goes through the run and those that have continued it as new. Then proposes.
-    func collect(_ execution: Temporal.WorkflowExecution?, isBase: Bool = true) {
-        guard !call.isCancelled else { return }
-        service.runs.find(execution, in: service.namespace, for: call) { [self] run in
-            if service.engine.rules.readsStore, isBase {
-                guard let next = run.continuedRunID else { return finish() }
-                reset.request.workflowExecution = run.execution
-                return collect(.init(workflowID: run.request.workflowID, runID: next), isBase: false)
+    /// Goes through the run, its open children, and the runs that have continued it as new. Then proposes.
+    fileprivate func begin() {
+        service.runs.find(reset.request.workflowExecution, in: service.namespace, for: call) { [self] base in
+            guard service.engine.rules.readsStore else { return collect(base, isBase: true) }
+            findChildren(of: base) { [self] in
+                guard base.continuedRunID != nil else { return finish() }
+                reset.request.workflowExecution = base.execution
+                collect(after: base)
             }
-            guard service.engine.rules.readsStore ? run.continuedRunID != nil : run.isForgotten else {
-                reset.nextRunID = run.state.runID
-                return propose(upTo: run.execution)
-            }
-            service.runs.withHistory(of: run, for: call) { [self] in add(run, isBase: isBase) }
         }
+    }
+
+    /// The entry must not follow the chain of a child, which may have any length.
+    private func findChildren(of base: Execution, completion: @escaping () -> Void) {
+        guard service.engine.rules.boundsEntries else { return completion() }
+        service.runs.withHistory(of: base, for: call) { [self] in
+            let children = base.openChildren(before: reset.request.workflowTaskFinishEventID)
+            guard !children.isEmpty else { return completion() }
+            let chains = chains(beside: base)
+            service.runs.scan(for: call) { database throws(StorageError) in
+                try children.map { child throws(StorageError) in try chains.lastRunID(of: child, in: database) }
+            } completion: { [self] lastIDs in
+                for (child, lastID) in zip(children, lastIDs) where lastID != child.runID {
+                    guard let lastID else {
+                        return ExecutionRejection.resultUnknown(ofChild: child.workflowID).fail(call)
+                    }
+                    reset.lastChildRuns[child.runID] = lastID
+                }
+                completion()
+            }
+        }
+    }
+
+    private func chains(beside run: Execution) -> StoredChains {
+        StoredChains(
+            namespace: run.state.namespace, expiry: run.space?.expiry(at: service.engine.newestMilliseconds) ?? 0)
+    }
+
+    private func collect(after former: Execution) {
+        guard !call.isCancelled else { return }
+        let id = former.request.workflowID
+        guard let next = former.continuedRunID else { return propose(upTo: nil) }
+        guard service.engine.rules.resetsSkipDeletedRuns else { return collect(.init(workflowID: id, runID: next)) }
+        service.runs.lookUp(.workflow(id: id, runID: next), in: service.namespace, for: call) { [self] run in
+            if let run { return collect(run, isBase: false) }
+            let (chains, state) = (chains(beside: former), former.state)
+            service.runs.scan(for: call) { database throws(StorageError) in
+                try chains.runID(after: state, in: database)
+            } completion: { [self] later in
+                if let later { collect(.init(workflowID: id, runID: later)) } else { propose(upTo: nil) }
+            }
+        }
+    }
+
+    private func collect(_ execution: Temporal.WorkflowExecution?) {
+        guard !call.isCancelled else { return }
+        service.runs.find(execution, in: service.namespace, for: call) { [self] in collect($0, isBase: false) }
+    }
+
+    private func collect(_ run: Execution, isBase: Bool) {
+        guard service.engine.rules.readsStore ? run.continuedRunID != nil : run.isForgotten else {
+            reset.nextRunID = run.state.runID
+            return propose(upTo: run.execution)
+        }
+        reset.nextRunID = ""
+        service.runs.withHistory(of: run, for: call) { [self] in add(run, isBase: isBase) }
     }
 
     private func add(_ run: Execution, isBase: Bool) {
@@ -60,10 +112,8 @@ final class ResetProposal {
         guard service.runs.resetByteCount <= ResetPieces.byteCountMax else {
             return ExecutionRejection.tooManyResets.fail(call)
         }
-        guard let next = run.continuedRunID else { return propose(upTo: nil) }
         // On a later turn: a long chain that is all in memory would exhaust the stack.
-        let following = Temporal.WorkflowExecution(workflowID: run.request.workflowID, runID: next)
-        _ = service.node.clock.schedule(after: 0) { [self] in collect(following, isBase: false) }
+        _ = service.node.clock.schedule(after: 0) { [self] in collect(after: run) }
     }
 
     /// - Parameter remembered: the next run of the chain. It may end, or be forgotten, while the pieces are on their way.
@@ -72,7 +122,7 @@ final class ResetProposal {
         guard bytes.count > pieceByteCount else { return finish() }
         reset.forgotten = []
         // Joined encodings are read as one message with all runs (protobuf's "Encoding", "Last One Wins").
-        proposePieces(bytes[...]) { [self] in remembered == nil ? finish() : collect(remembered, isBase: false) }
+        proposePieces(bytes[...]) { [self] in remembered == nil ? finish() : collect(remembered) }
     }
 
     /// One after the other: proposals that are repeated for a new leader may change their order.
@@ -99,6 +149,6 @@ extension Workflows {
     ) {
         let service = TemporalService(workflows: self, namespace: namespace)
         ResetProposal(.init(runID: node.makeRunID(), request: request), for: call, service, completion: completion)
-            .collect(request.workflowExecution)
+            .begin()
     }
 }

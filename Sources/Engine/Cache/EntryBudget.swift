@@ -1,0 +1,40 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// How much an entry may read of other runs than its own. It follows from the replicated state alone, so all replicas stop at the
+/// same run. Further entries do the rest.
+///
+/// While needs are collected, a run that is not in memory costs nothing. A fetch has its own bound, and the needs are collected
+/// again after it.
+struct EntryBudget {
+    /// The other runs that one log entry reads, with their histories. The run that exceeds this is the last one.
+    static let byteCountMax = 8 << 20
+
+    private var counted: Set<LogIndex>
+    private var byteCount = 0
+
+    init(beside own: Execution) { counted = [own.id.index] }
+
+    var isSpent: Bool { byteCount > Self.byteCountMax }
+
+    mutating func count(_ run: Execution?) {
+        guard let run, counted.insert(run.id.index).inserted else { return }
+        byteCount += run.history.byteCount + run.openByteCount + run.signalIDByteCount + run.waitingUpdateByteCount
+        for event in run.state.bufferedEvents { byteCount += event.attributes?.payloadByteCount ?? 0 }
+        for activity in run.state.abandonedActivities { byteCount += activity.byteCount }
+    }
+}
+
+extension ExecutionMachine {
+    /// The first of these receivers, as far as the budget of an entry reaches. Looks each of them up.
+    func affordable(_ receivers: [RunName], beside own: Execution, _ lookUp: (RunName) -> Execution?) -> [RunName] {
+        guard !receivers.isEmpty else { return receivers }
+        var budget = EntryBudget(beside: own)
+        for (place, name) in receivers.enumerated() {
+            // A message names 2 runs at most, and the first one must be delivered.
+            if rules.boundsEntries, budget.isSpent, place >= 2 { return Array(receivers[..<place]) }
+            budget.count(lookUp(name))
+        }
+        return receivers
+    }
+}

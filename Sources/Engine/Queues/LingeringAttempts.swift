@@ -1,0 +1,57 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// A worker does not know that the run of its activity has ended. So the attempt keeps its slot until it reports its end or times out.
+extension Execution {
+    /// How long an attempt without a heartbeat timeout keeps its slot after a heartbeat has told it that its run has ended. SDKs
+    /// do not report the end of such an attempt, and send a heartbeat at least this often while it continues.
+    static let lingeringMillisecondsMax: Int64 = 60_000
+
+    /// The run ends with this status. False: nothing waits for the end of the attempt.
+    func keepLingering(
+        _ activity: PendingActivity, at status: Temporal.WorkflowExecutionStatus, _ change: borrowing Change
+    ) -> Bool {
+        // All other ends of a standalone activity are those of its attempt.
+        guard change.rules.keepsLingeringAttempts, kind == .workflow || status == .terminated,
+            let slot = activity.slot, space?.settings(.activity, slot.queue)?.isLimited == true,
+            let due = activity.nextDeadline?.milliseconds, due > change.now
+        else { return false }
+        let expires = activity.startedMilliseconds + activity.attributes.startToCloseTimeout.milliseconds
+        state.lingeringAttempts.append(
+            LingeringAttempt(
+                token: token(of: activity), activityID: activity.attributes.activityID, slot: slot,
+                dueMilliseconds: due,
+                expiresMilliseconds: shorter(expires, activity.closeDeadlineMilliseconds),
+                heartbeatTimeoutMilliseconds: activity.attributes.heartbeatTimeout.milliseconds))
+        return true
+    }
+
+    var lingeringDeadlineMilliseconds: Int64? { state.lingeringAttempts.lazy.map(\.dueMilliseconds).min() }
+
+    func endLingering(where isOver: (LingeringAttempt) -> Bool) {
+        freedSlots += state.lingeringAttempts.filter(isOver).compactMap(\.slot)
+        state.lingeringAttempts.removeAll(where: isOver)
+    }
+}
+
+extension ExecutionMachine {
+    /// Takes a heartbeat or the end of an attempt whose run has ended. False: there is no such attempt.
+    @discardableResult
+    func noteLingering(_ target: ActivityTarget, hasEnded: Bool, _ change: inout Change) -> Bool {
+        func isMeant(_ attempt: LingeringAttempt) -> Bool {
+            target.token?.isSame(as: attempt.token) ?? attempt.activityID.isExactly(target.activityID)
+        }
+        guard rules.keepsLingeringAttempts, let run = Target(target).name(in: scope.number).flatMap(lookUp),
+            run.space === scope, let place = run.state.lingeringAttempts.firstIndex(where: isMeant)
+        else { return false }
+        update(run, &change) { run, change in
+            let attempt = run.state.lingeringAttempts[place]
+            let timeout = attempt.heartbeatTimeoutMilliseconds
+            run.state.lingeringAttempts[place].dueMilliseconds = min(
+                attempt.expiresMilliseconds, change.now + (timeout > 0 ? timeout : Execution.lingeringMillisecondsMax))
+            if hasEnded { run.endLingering(where: isMeant) }
+            return .done
+        }
+        return true
+    }
+}

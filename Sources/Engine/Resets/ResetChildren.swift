@@ -1,0 +1,133 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// The open children of a run that is reset, as far as the entry of the reset reads them.
+struct ResetChildren {
+    enum LastRun {
+        case found(Execution)
+        /// It has expired, or was deleted.
+        case gone
+        /// A further entry continues the search at this run.
+        case unread(runID: String)
+    }
+
+    /// By the ids of their first runs.
+    fileprivate var lastRuns: [String: LastRun] = [:]
+    /// The workflow id of a child whose result is unknown. A guess could make its parent do the work again.
+    fileprivate(set) var lost: String?
+}
+
+// The run of a reset takes over the children from before the reset point.
+extension ExecutionMachine {
+    /// Runs of one child that the entry of a reset follows, from the last one that its proposer has found.
+    private static let followedRunCountMax = 4
+
+    func findChildren(
+        of base: Execution, for reset: ExecutionCommand.Reset, in namespace: Namespace,
+        _ lookUp: (RunName) -> Execution?
+    ) -> ResetChildren {
+        var (children, budget) = (ResetChildren(), EntryBudget(beside: base))
+        let open = base.openChildren(before: reset.request.workflowTaskFinishEventID)
+        // The state also has the children whose starts wait for the end of a workflow task.
+        for (place, child) in (open + base.state.children.map(\.execution)).enumerated() {
+            guard !child.runID.isEmpty, children.lastRuns[child.runID] == nil else { continue }
+            let known = (rules.boundsEntries ? reset.lastChildRuns[child.runID] : nil) ?? child.runID
+            var last = ResetChildren.LastRun.unread(runID: known)
+            for _ in 0..<(rules.boundsEntries ? Self.followedRunCountMax : .max) {
+                guard case .unread(let runID) = last, !rules.boundsEntries || !budget.isSpent else { break }
+                last = lastRun(of: child, from: runID, in: namespace, followsIndexes: true) { name in
+                    let run = lookUp(name)
+                    budget.count(run)
+                    return run
+                }
+            }
+            children.lastRuns[child.runID] = last
+            if case .gone = last, place < open.count, children.lost == nil { children.lost = child.workflowID }
+        }
+        return children
+    }
+
+    /// One step of the search for the last run of the chain that `child` began.
+    /// - Parameter followsIndexes: a run that was reset below level 7 names the new run only by its index, which takes a further lookup.
+    private func lastRun(
+        of child: Temporal.WorkflowExecution, from runID: String, in namespace: Namespace, followsIndexes: Bool,
+        _ lookUp: (RunName) -> Execution?
+    ) -> ResetChildren.LastRun {
+        func run(_ runID: String) -> Execution? {
+            lookUp(RunName(workflowID: child.workflowID, runID: runID, in: namespace.number)).flatMap {
+                isRun($0, of: child.workflowID, in: namespace.number) ? $0 : nil
+            }
+        }
+        if let newest = run(""), newest.state.firstRunID == child.runID { return .found(newest) }
+        guard let known = run(runID) else { return .gone }
+        guard known.state.resetRun > 0 else { return known.nextRunID.map { .unread(runID: $0) } ?? .found(known) }
+        let next = followsIndexes ? lookUp(.index(known.state.resetRun))?.state.runID ?? "" : known.state.resetRunID
+        return next.isEmpty ? .gone : .unread(runID: next)
+    }
+
+    func adopt(_ children: ResetChildren, for run: Execution, _ change: inout Change) {
+        let adoptions = run.state.children.compactMap {
+            adopt($0, children.lastRuns[$0.execution.runID] ?? .gone, for: run, &change)
+        }
+        // They come first, because a child takes other messages only from its parent.
+        run.state.outbox.insert(contentsOf: adoptions, at: 0)
+    }
+
+    func deliver(_ adoption: Adoption, from parent: Execution, _ change: inout Change) {
+        let last = lastRun(of: adoption.child.execution, from: adoption.runID, in: scope, followsIndexes: false, lookUp)
+        update(parent, &change) { parent, change in
+            guard let next = adopt(adoption.child, last, for: parent, &change) else { return .done }
+            parent.state.outbox.insert(next, at: 0)
+            parent.didChangeOutbox()
+            return .done
+        }
+    }
+
+    /// A running child reports to the new run from now on. One that has ended has reported to a run that is over.
+    /// - Returns: the message that continues the search.
+    private func adopt(_ child: PendingChild, _ last: ResetChildren.LastRun, for run: Execution, _ change: inout Change)
+        -> OutgoingMessage?
+    {
+        if case .unread(let runID) = last {
+            return OutgoingMessage(content: .adoption(.init(child: child, runID: runID)))
+        }
+        guard case .found(let last) = last else { return nil }
+        if let event = last.history.event(last.history.count)?.attributes,
+            let end = last.childEnd(event, child.initiatedEventID)
+        {
+            run.childEnded(end, &change)
+            return nil
+        }
+        update(last, &change) { child, _ in
+            // A later reset may have taken the child already.
+            if child.state.parent?.run ?? 0 < run.id.index { child.state.parent?.run = run.id.index }
+            if rules.lendsSlots, child.waitsForLimit { child.askParentForSlot() }
+            return .done
+        }
+        return nil
+    }
+}
+
+extension Execution {
+    /// The children from before event `finishID` whose ends the history does not have.
+    package func openChildren(before finishID: Int64) -> [Temporal.WorkflowExecution] {
+        var (started, ended): ([(initiatedID: Int64, child: Temporal.WorkflowExecution?)], Set<Int64>) = ([], [])
+        for id in 1...history.count {
+            let event = history.event(id)?.attributes
+            if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
+            {
+                started.append((child.initiatedEventID, child.workflowExecution))
+            }
+            if let initiatedID = event?.endedChild { ended.insert(initiatedID) }
+        }
+        return started.compactMap { ended.contains($0.initiatedID) ? nil : $0.child }
+    }
+}
+
+extension ExecutionRejection {
+    package static func resultUnknown(ofChild workflowID: String) -> Self {
+        .precondition(
+            "the result of child '\(workflowID)' is not known any more: reset a later run, or to an event before the child"
+        )
+    }
+}

@@ -1,0 +1,11 @@
+// Level 8: resets, and the size of an entry's work.
+extension Rules {
+    /// An entry reads other runs only within its `EntryBudget`. Before: only their number had a bound, and in a reset not even that.
+    package var boundsEntries: Bool { isLevel8 }
+    /// A reset keeps joined starts, admitted updates, and the request ids of earlier runs' signals. Before: it dropped them.
+    package var resetsKeepRequests: Bool { isLevel8 }
+    /// A reset applies what the remaining runs of a chain have. Before: it failed if one was deleted.
+    package var resetsSkipDeletedRuns: Bool { isLevel8 }
+    /// The workflow task that is pending is a reset point. Before: only tasks with a stored event after them were.
+    var resetsToPendingTasks: Bool { isLevel8 }
+}

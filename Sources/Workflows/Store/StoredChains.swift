@@ -1,0 +1,42 @@
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// Finds runs of a chain by the store's index of workflow ids, without following the links from run to run.
+struct StoredChains: Sendable {
+    let namespace: Namespace.Number
+    /// Runs that ended before this time have expired.
+    let expiry: Int64
+
+    /// The last run of the chain that began with `first`. Nil: it has expired, or was deleted.
+    func lastRunID(of first: Temporal.WorkflowExecution, in database: StateDatabase) throws(StorageError) -> String? {
+        let last = try find(first.workflowID, endedFrom: expiry, "DESC", in: database) { $0.firstRunID == first.runID }
+        return last.flatMap { $0.status == .continuedAsNew ? nil : $0.runID }
+    }
+
+    /// The first run that is left of those which have continued `former` as new.
+    func runID(after former: ExecutionState, in database: StateDatabase) throws(StorageError) -> String? {
+        try find(former.request.workflowID, endedFrom: max(expiry, former.closedMilliseconds), "ASC", in: database) {
+            // The run of a reset, and its successors, have the request id of that reset.
+            $0.firstRunID == former.firstRunID && $0.resetRequestID == former.resetRequestID && $0.attempt == 1
+                && ($0.status == .running || $0.closedIndex > former.closedIndex)
+        }?.runID
+    }
+
+    private func find(
+        _ workflowID: String, endedFrom milliseconds: Int64, _ direction: StaticString, in database: StateDatabase,
+        where isWanted: (ExecutionState) -> Bool
+    ) throws(StorageError) -> ExecutionState? {
+        let rows = try database.statement(
+            """
+            SELECT state FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ? AND closed_ms >= ?
+            ORDER BY closed_ms \(direction), run \(direction)
+            """)
+        try rows.bind([.integer(Int64(namespace)), .text(workflowID), .integer(milliseconds)])
+        defer { rows.reset() }
+        while try rows.step() {
+            if let state = try? ExecutionState(stored: rows.bytes(0)), isWanted(state) { return state }
+        }
+        return nil
+    }
+}

@@ -45,6 +45,15 @@ public final class AccessControl: @unchecked Sendable {
         case cluster
         case namespace(String)
         case any
+
+        /// Names are bytes: two that only look the same are two namespaces.
+        func isWithin(_ namespace: String) -> Bool {
+            switch self {
+            case .cluster: false
+            case .namespace(let name): name.isExactly(namespace)
+            case .any: true
+            }
+        }
     }
 
     package var hasNamespaceRoles: Bool { lock.withLock { rules.policy?.hasNamespaceRoles ?? false } }
@@ -73,7 +82,8 @@ public final class AccessControl: @unchecked Sendable {
             switch rule.subject {
             case .anyone: break
             case .token(let owner, let digest): if let bearer, Digest.isEqual(bearer, digest) { return owner }
-            case .certificate(let owner): if caller.identity.names.contains(owner) { certified = owner }
+            case .certificate(let owner):
+                if caller.identity.names.contains(where: owner.isExactly) { certified = owner }
             }
         }
         return certified ?? caller.identity.names.first
@@ -106,7 +116,7 @@ public final class AccessControl: @unchecked Sendable {
                 guard let bearer, Digest.isEqual(bearer, digest) else { continue }
                 name = owner
             case .certificate(let owner):
-                guard caller.identity.names.contains(owner) else { continue }
+                guard caller.identity.names.contains(where: owner.isExactly) else { continue }
                 name = owner
             }
             let isGranted = rule.grants.contains { grant in roles.contains { grant.covers($0, service, in: scope) } }

@@ -129,7 +129,7 @@ public struct AccessPolicy: Sendable, Equatable {
 extension AccessPolicy.Grant {
     /// A name without a package stands for a service of Raftoral.
     func covers(_ role: AccessRole, _ service: String, in scope: AccessControl.Scope) -> Bool {
-        guard self.role.covers(role), namespace.map({ scope == .any || scope == .namespace($0) }) ?? true else {
+        guard self.role.covers(role), namespace.map(scope.isWithin) ?? true else {
             return false
         }
         guard let own = self.service else { return true }

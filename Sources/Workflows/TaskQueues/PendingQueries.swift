@@ -201,10 +201,15 @@ final class PendingQueries {
         return true
     }
 
-    /// Those that came with a workflow task.
-    func answer(_ results: [String: Temporal.WorkflowQueryResult]) {
+    /// Numbers can be guessed, so a number alone gives no right to answer.
+    func isAsked(_ number: UInt64, in namespace: Namespace.Number) -> Bool {
+        queries[number]?.run.state.namespace == namespace
+    }
+
+    /// Those that came with a workflow task. It can answer only the queries of its own run.
+    func answer(_ results: [String: Temporal.WorkflowQueryResult], of run: LogIndex) {
         for (id, result) in results.ordered(by: { $0.key < $1.key }) {
-            if let number = UInt64(id) { answer(number, result) }
+            if let number = UInt64(id), queries[number]?.run.id.index == run { answer(number, result) }
         }
     }
 

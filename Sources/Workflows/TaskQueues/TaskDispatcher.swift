@@ -117,7 +117,7 @@ final class TaskDispatcher {
                     of: TaskQueueKey(namespace, name: name, kind: .init(rawValue: kind.rawValue) ?? .workflow))
             case .routingChanged(let namespace, let names): followRouting(of: names, in: namespace)
             case .changed(let index): queries.runChanged(index)
-            case .queriesAnswered(_, let results): queries.answer(results)
+            case .queriesAnswered(let index, let results): queries.answer(results, of: index)
             case .queriesTooLarge(let index): queries.failCarried(of: index)
             case .namespaceDeleted(let number):
                 for poller in drop(queues.values.filter { $0.key.namespace == number }.ordered { $0.key < $1.key }) {
@@ -318,7 +318,8 @@ final class TaskDispatcher {
     /// The worker shuts down. It waits for the answers to its polls instead of cancelling them, so they are answered now.
     func endPolls(of workerKey: String, identity: String, in keys: [TaskQueueKey]) {
         guard !workerKey.isEmpty else { return }
-        for case .waiting(let poller) in offered.values where poller.workerKey == workerKey { poller.isOverdue = true }
+        for case .waiting(let poller) in offered.values
+        where poller.workerKey == workerKey && poller.key.namespace == keys.first?.namespace { poller.isOverdue = true }
         for queue in keys.flatMap(versions) {
             for poller in queue.pollers where poller.workerKey == workerKey { giveUp(poller) }
             if !queue.pollers.contains(where: { $0.identity == identity }) { queue.forgetPoller(identity) }

@@ -9,13 +9,14 @@ import RaftoralTransport
 extension TemporalService {
     /// SDKs repeat a refused poll for a minute, and a worker that shuts down waits for that.
     func refusePoll(_ call: any ServiceCall, _ refusal: RequestRefusal, _ poll: [UInt8]) {
-        var fields = ProtobufFields(poll[...])
+        var (fields, namespace, workerKey) = (ProtobufFields(poll[...]), defaultNamespace, "")
         while let (number, value) = try? fields.next() {
-            // worker_instance_key, in all kinds of polls.
-            guard number == 8, case .bytes(let key) = value else { continue }
-            if endsPoll(call, of: String(decoding: key, as: UTF8.self)) { return }
+            guard case .bytes(let text) = value, !text.isEmpty else { continue }
+            // All kinds of polls have these two fields under the same numbers.
+            if number == 1 { namespace = String(decoding: text, as: UTF8.self) }
+            if number == 8 { workerKey = String(decoding: text, as: UTF8.self) }
         }
-        call.fail(refusal.status)
+        if !endsPoll(call, of: workerKey, in: namespace) { call.fail(refusal.status) }
     }
 
     /// Puts the reason into the history. A worker only logs it, and the task would time out without an explanation.

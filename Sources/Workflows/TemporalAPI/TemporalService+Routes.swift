@@ -76,22 +76,22 @@ extension TemporalService {
     /// Every node that a poll passes ends it if its worker has shut down there.
     private func registerPolls(on router: Router) {
         let workflowPolls = serve(Self.pollWorkflowTaskQueue, on: router)
-        workflowPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey) }
+        workflowPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey, in: $1.namespaceName) }
         workflowPolls.refuse = refusePoll
         workflowPolls.abandon = {
             dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollWorkflowTaskQueueResponse(decoding: $0).taskToken)
         }
         let activityPolls = serve(Self.pollActivityTaskQueue, on: router)
-        activityPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey) }
+        activityPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey, in: $1.namespaceName) }
         activityPolls.refuse = refusePoll
         activityPolls.abandon = {
             dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
         }
         let nexusPolls = serve(Self.pollNexusTaskQueue, on: router)
-        nexusPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey) }
+        nexusPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey, in: $1.namespaceName) }
         nexusPolls.refuse = refusePoll
         serve(Self.shutdownWorker, on: router).screen = { _, request in
-            dispatcher.endedWorkers.add(request.workerInstanceKey, now: node.clock.now)
+            dispatcher.endedWorkers.add(request.workerInstanceKey, in: request.namespaceName, now: node.clock.now)
             return true
         }
     }

@@ -231,7 +231,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
     }
 
     fileprivate func problem(beside start: Temporal.StartWorkflowExecutionRequest, in outer: String) -> String? {
-        if !namespace.isEmpty, namespace != outer {
+        if !namespace.isEmpty, !namespace.isExactly(outer) {
             return "Operation namespace did not match request's namespace."
         }
         if !firstExecutionRunID.isEmpty { return "FirstExecutionRunId is not allowed." }
@@ -245,7 +245,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
 
 extension Temporal.StartWorkflowExecutionRequest {
     fileprivate func problemBesideUpdate(in outer: String) -> String? {
-        if !namespace.isEmpty, namespace != outer {
+        if !namespace.isEmpty, !namespace.isExactly(outer) {
             return "Operation namespace did not match request's namespace."
         }
         if !cronSchedule.isEmpty { return "CronSchedule is not allowed." }

@@ -24,7 +24,7 @@ extension TemporalService {
         let join = JoinVersion(
             version: version.text, queue: VersionQueue(name: poller.key.name, type: type), identity: poller.identity)
         dispatcher.propose(workflows.command(.join(join), in: namespace), in: namespace) { result in
-            if call.succeeded(result) != nil, !endsPoll(call, of: poller.workerKey) { poll() }
+            if call.succeeded(result) != nil, !endsPoll(call, of: poller.workerKey, in: namespace) { poll() }
         }
     }
 

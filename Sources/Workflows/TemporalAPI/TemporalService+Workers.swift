@@ -30,13 +30,15 @@ extension TemporalService {
     }
 
     /// False: the poll has its answer.
-    func accept(_ call: any ServiceCall, pollOf queue: Temporal.TaskQueue?, by workerKey: String) -> Bool {
-        call.accept(unless: Validation.queue(queue?.name ?? "")) && !endsPoll(call, of: workerKey)
+    func accept(_ call: any ServiceCall, pollOf queue: Temporal.TaskQueue?, by workerKey: String, in namespace: String)
+        -> Bool
+    {
+        call.accept(unless: Validation.queue(queue?.name ?? "")) && !endsPoll(call, of: workerKey, in: namespace)
     }
 
     /// True: the worker has shut down, and the poll has its answer.
-    func endsPoll(_ call: any ServiceCall, of workerKey: String) -> Bool {
-        guard dispatcher.endedWorkers.contains(workerKey, now: node.clock.now) else { return false }
+    func endsPoll(_ call: any ServiceCall, of workerKey: String, in namespace: String) -> Bool {
+        guard dispatcher.endedWorkers.contains(workerKey, in: namespace, now: node.clock.now) else { return false }
         call.respond([])
         return true
     }
@@ -133,6 +135,7 @@ extension TemporalService {
             failure: request.failure)
         // Numbers are those of one node.
         guard token.run == 0, token.scheduledEventID == Int64(bitPattern: node.id.rawValue),
+            dispatcher.queries.isAsked(token.startedIndex.rawValue, in: namespaceNumber),
             dispatcher.queries.answer(token.startedIndex.rawValue, result)
         else { return call.fail(.notFound, "nobody waits for the answer any more") }
         call.respond(Temporal.RespondQueryTaskCompletedResponse())

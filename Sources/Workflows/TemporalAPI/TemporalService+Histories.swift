@@ -8,6 +8,8 @@ extension TemporalService {
     /// Clients that show histories to people. They get no events of a transient task, so that the failure that the task repeats
     /// stays the last event. SDKs get these events, because workers fetch the pages of a task with the same call.
     private static let viewers: Set = ["temporal-cli", "temporal-ui"]
+    /// No history comes near this id, and sums of lower ones cannot overflow.
+    static let impossibleEventID: Int64 = 1 << 40
 
     func getWorkflowExecutionHistory(
         _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryRequest
@@ -21,12 +23,14 @@ extension TemporalService {
     }
 
     /// Gives `body` the run, and the event with which the reader continues.
-    private func find(
+    func find(
         _ execution: Temporal.WorkflowExecution?, _ token: [UInt8],
         _ call: any ServiceCall, _ body: @escaping (_ run: Execution, _ first: Int64) -> Void
     ) {
         guard !token.isEmpty else { return runs.find(execution, in: namespace, for: call) { body($0, 1) } }
-        guard let position = try? HistoryPosition(decoding: token) else {
+        guard let position = try? HistoryPosition(decoding: token), position.run > 0,
+            (1..<Self.impossibleEventID).contains(position.nextEventID)
+        else {
             return call.fail(.invalidArgument, "next_page_token is not one that this cluster gave")
         }
         let asked = execution ?? Temporal.WorkflowExecution()
@@ -35,7 +39,7 @@ extension TemporalService {
             guard asked.runID.isEmpty || asked.runID == run.execution.runID else {
                 return call.fail(.invalidArgument, "next_page_token is not of run \(asked.runID): \(advice)")
             }
-            guard asked.workflowID.isEmpty || asked.workflowID == run.execution.workflowID else {
+            guard asked.workflowID.isEmpty || asked.workflowID.isExactly(run.execution.workflowID) else {
                 return call.fail(.notFound, "next_page_token is of no run of '\(asked.workflowID)': \(advice)")
             }
             body(run, position.nextEventID)
@@ -68,7 +72,7 @@ extension TemporalService {
             if run.isPaused, !request.waitNewEvent, run.history.has(run.history.count) {
                 return Temporal.GetWorkflowExecutionHistoryResponse(history: run.closeEvent(followsRuns: true))
             }
-            if run.isRunning { return request.waitNewEvent ? nil : Temporal.GetWorkflowExecutionHistoryResponse() }
+            if run.isRunning { return nil }
             return Temporal.GetWorkflowExecutionHistoryResponse(
                 history: run.closeEvent(followsRuns: call.supports("follows-next-run-id")),
                 propagatedNexusSerializationContext: run.request.propagatedNexusSerializationContext)
@@ -92,8 +96,9 @@ extension TemporalService {
     ) {
         let index = run.id.index
         let giveEmptyPage = {
-            let position = HistoryPosition(run: index, nextEventID: first)
-            call.respond(Temporal.GetWorkflowExecutionHistoryResponse(nextPageToken: position.encoded()))
+            // A request for the close event waits once in any case, and continues only with `wait_new_event`.
+            let token = request.waitNewEvent ? HistoryPosition(run: index, nextEventID: first).encoded() : []
+            call.respond(Temporal.GetWorkflowExecutionHistoryResponse(nextPageToken: token))
         }
         runs.wait(
             for: run, followsChanges: request.historyEventFilterType != .closeEvent, call,

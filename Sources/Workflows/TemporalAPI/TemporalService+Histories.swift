@@ -105,26 +105,6 @@ extension TemporalService {
             timeout: (runs.longPoll(for: call), giveEmptyPage)
         ) { run, _ in answer(request, run, first, call) }
     }
-
-    func getWorkflowExecutionHistoryReverse(
-        _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryReverseRequest
-    ) {
-        guard call.accept(request.execution) else { return }
-        workflows.read(for: call) { _ in
-            find(request.execution, request.nextPageToken, call) { run, position in
-                let count = run.lastingEventCount
-                let last = request.nextPageToken.isEmpty ? count : min(max(position, 0), count)
-                func respond() {
-                    let (events, next) = run.reversePage(from: last, countMax: Int64(request.maximumPageSize))
-                    call.respond(
-                        Temporal.GetWorkflowExecutionHistoryReverseResponse(
-                            history: events, nextPageToken: next > 0 ? run.position(next) : []))
-                }
-                guard !run.history.isWhole else { return respond() }
-                runs.withEvents(of: run, from: last, isBackwards: true, for: call, respond)
-            }
-        }
-    }
 }
 
 extension Execution {
@@ -133,18 +113,4 @@ extension Execution {
 
     /// Of the events that are stored, or will be when the pending task ends.
     var lastingEventCount: Int64 { hasTransientTask ? history.count : visibleEventCount }
-
-    /// Events from `last` back to the first one, and the id of the one before them.
-    fileprivate func reversePage(from last: Int64, countMax: Int64) -> (events: [UInt8], next: Int64) {
-        let first = max(1, last - (countMax > 0 ? countMax : 256) + 1)
-        var events: [UInt8] = []
-        var next = last
-        while next >= first, history.has(next) {
-            let event = next > history.count ? page(from: next).events[...] : history.slice(from: next, through: next)
-            if !events.isEmpty, events.count + event.count > Self.pageByteCountMax { break }
-            events.append(contentsOf: event)
-            next -= 1
-        }
-        return (events, next)
-    }
 }

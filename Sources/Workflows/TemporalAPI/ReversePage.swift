@@ -1,0 +1,79 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+/// A page of a history that is read backwards.
+///
+/// Temporal's page size counts batches of events, and the end of each workflow task begins a batch. A page here counts only these
+/// ends, so it has at least as many events, as far as its bytes allow.
+struct ReversePage {
+    /// Workflow tasks on a page of a history that is read backwards, unless the caller asks for another number.
+    static let taskCountDefault = 256
+
+    private(set) var events: [UInt8] = []
+    /// The event with which the next page begins; 0 after the last page.
+    private(set) var next: Int64
+    private(set) var hasCompletedTask = false
+
+    init(of run: Execution, from last: Int64, taskCountMax: Int, byteCountMax: Int) {
+        next = last
+        var taskCount = 0
+        while next >= 1, taskCount < taskCountMax, run.history.has(next) {
+            let event =
+                next > run.history.count
+                ? run.page(from: next).events[...] : run.history.slice(from: next, through: next)
+            if !events.isEmpty, events.count + event.count > byteCountMax { break }
+            events.append(contentsOf: event)
+            next -= 1
+            let type = Self.type(of: event)
+            if type == .workflowTaskCompleted { hasCompletedTask = true }
+            if type == .workflowTaskCompleted || type == .workflowTaskFailed || type == .workflowTaskTimedOut {
+                taskCount += 1
+            }
+        }
+    }
+
+    /// Reads `event_type` without decoding the event's payloads.
+    private static func type(of history: ArraySlice<UInt8>) -> Temporal.EventType {
+        var events = ProtobufFields(history)
+        guard case (_, .bytes(let event))? = try? events.next() else { return .unspecified }
+        var fields = ProtobufFields(event)
+        while let (number, value) = try? fields.next() {
+            if number == 3, case .number(let type) = value { return .init(rawValue: Int32(truncatingIfNeeded: type)) }
+        }
+        return .unspecified
+    }
+}
+
+extension TemporalService {
+    /// `temporal workflow reset --type LastWorkflowTask` asks for pages of this size, and resets to the newest task of the *last*
+    /// page. Any page after the one with that task would make it repeat finished activities.
+    private static let pageSizeOfResetCommand: Int32 = 250
+
+    func getWorkflowExecutionHistoryReverse(
+        _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryReverseRequest
+    ) {
+        guard call.accept(request.execution) else { return }
+        let isForReset = call.clientName == "temporal-cli" && request.maximumPageSize == Self.pageSizeOfResetCommand
+        let asked = request.maximumPageSize > 0 ? Int(request.maximumPageSize) : ReversePage.taskCountDefault
+        // The command line accepts large answers, so nearly every history reaches it whole.
+        let byteCountMax = isForReset ? node.limits.largeMessageByteCountMax / 8 * 7 : Execution.pageByteCountMax
+        workflows.read(for: call) { _ in
+            find(request.execution, request.nextPageToken, call) { run, position in
+                let last = request.nextPageToken.isEmpty ? run.lastingEventCount : min(position, run.lastingEventCount)
+                func respond() {
+                    let page = ReversePage(
+                        of: run, from: last, taskCountMax: isForReset ? .max : asked, byteCountMax: byteCountMax)
+                    let isLast = page.next == 0 || isForReset && page.hasCompletedTask
+                    call.respond(
+                        Temporal.GetWorkflowExecutionHistoryReverseResponse(
+                            history: page.events, nextPageToken: isLast ? [] : run.position(page.next)))
+                }
+                guard !run.history.isWhole else { return respond() }
+                runs.withEvents(of: run, from: last, byteCountMax: byteCountMax, isBackwards: true, for: call, respond)
+            }
+        }
+    }
+}

@@ -43,10 +43,15 @@ package final class Route<Request: MethodRequest> {
     package var refuse: ((any ServiceCall, RequestRefusal, [UInt8]) -> Void)?
     /// Gets the leader's encoded answer when the caller has gone meanwhile.
     package var abandon: (([UInt8]) -> Void)?
+    /// For a call over the wire that has no deadline. Nil: the handler ends its waits itself, or is meant to keep waiting.
+    package var timeoutMilliseconds: UInt64?
 
     fileprivate init(_ method: Method, _ handler: @escaping (any ServiceCall, Request) -> Void) {
         self.method = method
         self.handler = handler
+        if method.node == .leader, method.path.hasPrefix("/temporal.") {
+            timeoutMilliseconds = TimedCall.timeoutMillisecondsDefault
+        }
     }
 }
 
@@ -129,13 +134,19 @@ package final class Router {
         if let refusal = check?(bytes) { return route.refuse(call, refusal, bytes) }
         do throws(DecodingFailure) {
             let request = try Request(decoding: bytes)
-            if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
-                return call.fail(refusal)
-            }
-            dispatch(call, request, route)
+            admit(call, request, route)
         } catch {
             route.refuse(call, RequestRefusal(reason: error.description), bytes)
         }
+    }
+
+    @inline(__always)
+    private func admit<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+        if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) { return call.fail(refusal) }
+        guard let timeout = route.timeoutMilliseconds, call.deadline == nil else {
+            return dispatch(call, request, route)
+        }
+        dispatch(TimedCall(call, timeoutMilliseconds: timeout, environment.clock), request, route)
     }
 
     package func serve(stream path: String, _ handler: @escaping (ServerStream) -> Void) {

@@ -37,24 +37,17 @@ extension TemporalService {
 }
 
 /// A call that ends with its refusal, whatever the outcome of the work that is done for it.
-private final class RefusedCall: ServiceCall {
-    private let call: any ServiceCall
+private final class RefusedCall: WrappingCall {
+    let wrapped: any ServiceCall
     private let refusal: GRPCStatus
 
     init(_ call: any ServiceCall, _ refusal: GRPCStatus) {
-        self.call = call
+        wrapped = call
         self.refusal = refusal
     }
 
-    var onCancel: (() -> Void)? {
-        get { call.onCancel }
-        set { call.onCancel = newValue }
-    }
-    var isCancelled: Bool { call.isCancelled }
-    var trace: TraceContext? { call.trace }
-
-    func respond(_ bytes: [UInt8]) { call.fail(refusal) }
-    func fail(_ status: GRPCStatus) { call.fail(refusal) }
+    func respond(_ bytes: [UInt8]) { wrapped.fail(refusal) }
+    func fail(_ status: GRPCStatus) { wrapped.fail(refusal) }
 }
 
 extension Temporal.RespondWorkflowTaskFailedRequest {

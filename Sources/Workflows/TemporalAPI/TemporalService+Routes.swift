@@ -90,6 +90,10 @@ extension TemporalService {
         let nexusPolls = serve(Self.pollNexusTaskQueue, on: router)
         nexusPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey, in: $1.namespaceName) }
         nexusPolls.refuse = refusePoll
+        // A poll ends by itself, with an empty answer.
+        (workflowPolls.timeoutMilliseconds, activityPolls.timeoutMilliseconds, nexusPolls.timeoutMilliseconds) = (
+            nil, nil, nil
+        )
         serve(Self.shutdownWorker, on: router).screen = { _, request in
             dispatcher.endedWorkers.add(request.workerInstanceKey, in: request.namespaceName, now: node.clock.now)
             return true

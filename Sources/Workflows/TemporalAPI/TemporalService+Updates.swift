@@ -9,6 +9,9 @@ extension TemporalService {
     /// After this time callers hear how far the update has come, and ask again.
     private static let longPoll = Nanoseconds.seconds(20)
 
+    /// For a call that arrives now. The time does not begin again when the update moves on to another run.
+    private var endOfWait: Nanoseconds { node.clock.now + Self.longPoll }
+
     typealias Stage = Temporal.UpdateWorkflowExecutionLifecycleStage
     private typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
 
@@ -16,7 +19,7 @@ extension TemporalService {
         guard call.accept(request.workflowExecution), call.accept(unless: request.problem) else {
             return
         }
-        if acceptsCallbacks(of: request, call) { update(call, prepared(request)) }
+        if acceptsCallbacks(of: request, call) { update(call, prepared(request), by: endOfWait) }
     }
 
     /// False: the call has failed.
@@ -37,14 +40,16 @@ extension TemporalService {
         return request
     }
 
-    private func update(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
+    private func update(
+        _ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds
+    ) {
         let updateID = request.updateID
         dispatcher.propose(.update(.init(request: request)), in: namespace) { result in
             guard let result = call.succeeded(result), case .updating(let run) = result else { return }
-            awaitUpdate(updateID, of: run, until: request.wantedStage, call) { run, stage, outcome in
+            awaitUpdate(updateID, of: run, until: request.wantedStage, by: end, call) { run, stage, outcome in
                 run.response(to: request, stage, outcome, engine.rules)
             } again: {
-                update(call, request)
+                update(call, request, by: end)
             }
         }
     }
@@ -60,7 +65,7 @@ extension TemporalService {
             runs.find(request.updateRef?.workflowExecution, in: namespace, for: call) { run in
                 let wanted = request.waitPolicy?.lifecycleStage ?? .unspecified
                 awaitUpdate(
-                    updateID, of: run, until: wanted == .unspecified ? .admitted : wanted,
+                    updateID, of: run, until: wanted == .unspecified ? .admitted : wanted, by: endOfWait,
                     call
                 ) { run, stage, outcome in
                     Temporal.PollWorkflowExecutionUpdateResponse(
@@ -82,7 +87,7 @@ extension TemporalService {
         let updateID = request.updateID
         dispatcher.propose(.update(.init(request: request)), in: namespace) { result in
             guard let result = call.succeeded(result), case .updating(let run) = result else { return }
-            awaitUpdate(updateID, of: run, until: .completed, within: nil, call) { _, _, outcome in
+            awaitUpdate(updateID, of: run, until: .completed, by: nil, call) { _, _, outcome in
                 answer(UpdateOutcome(outcome))
             } again: {
                 awaitOutcome(call, of: request, answer)
@@ -93,19 +98,19 @@ extension TemporalService {
     // MARK: - Waiting
 
     private func awaitUpdate(
-        _ updateID: String, of index: LogIndex, until wanted: Stage, within duration: Nanoseconds? = Self.longPoll,
+        _ updateID: String, of index: LogIndex, until wanted: Stage, by end: Nanoseconds?,
         mayStart: Bool = false, _ call: any ServiceCall, _ response: @escaping StageAnswer, again: @escaping () -> Void
     ) {
         runs.find(.index(index), in: namespace, for: call) { run in
             awaitUpdate(
-                updateID, of: run, until: wanted, within: duration, mayStart: mayStart, call, response, again: again)
+                updateID, of: run, until: wanted, by: end, mayStart: mayStart, call, response, again: again)
         }
     }
 
     /// - Parameter again: called when the run knows nothing of the update: it was rejected before anybody waited here, or the run
     ///   has ended over it and another run can take it.
     private func awaitUpdate(
-        _ updateID: String, of run: Execution, until wanted: Stage, within duration: Nanoseconds? = Self.longPoll,
+        _ updateID: String, of run: Execution, until wanted: Stage, by end: Nanoseconds?,
         mayStart: Bool = false, _ call: any ServiceCall, _ response: @escaping StageAnswer, again: @escaping () -> Void
     ) {
         guard !call.isCancelled else { return }
@@ -141,7 +146,8 @@ extension TemporalService {
             let stage: Stage = run.stage(ofUpdate: updateID, engine.rules) == .accepted ? .accepted : .admitted
             call.respond(response(run, stage, []).encoded())
         }
-        runs.wait(for: run, followsChanges: true, call, timeout: duration.map { ($0, reportStage) }, answer: answer)
+        let timeout = end.map { (after: $0 - min($0, node.clock.now), action: reportStage) }
+        runs.wait(for: run, followsChanges: true, call, timeout: timeout, answer: answer)
     }
 
     /// Whether another run of its chain has followed it.
@@ -162,12 +168,12 @@ extension TemporalService {
         if let reason = update.problem(beside: start, in: namespace) {
             return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: false)
         }
-        if acceptsCallbacks(of: update, call) { startAndUpdate(call, prepared(start), prepared(update)) }
+        if acceptsCallbacks(of: update, call) { startAndUpdate(call, prepared(start), prepared(update), by: endOfWait) }
     }
 
     private func startAndUpdate(
         _ call: any ServiceCall, _ start: Temporal.StartWorkflowExecutionRequest,
-        _ update: Temporal.UpdateWorkflowExecutionRequest
+        _ update: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds
     ) {
         let command = ExecutionCommand.Start(runID: node.makeRunID(), request: start, update: update)
         propose(command, for: call) { result in
@@ -181,7 +187,7 @@ extension TemporalService {
                 return
             }
             // A call starts one run at most: two calls must not terminate each other's runs in turn.
-            awaitUpdate(update.updateID, of: run, until: update.wantedStage, mayStart: !isNew, call) {
+            awaitUpdate(update.updateID, of: run, until: update.wantedStage, by: end, mayStart: !isNew, call) {
                 run, stage, outcome in
                 let started = Temporal.StartWorkflowExecutionResponse(
                     runID: runID, started: isNew, status: isNew ? .running : run.shownStatus,
@@ -191,7 +197,7 @@ extension TemporalService {
                     .init(response: .updateWorkflow(run.response(to: update, stage, outcome, engine.rules))),
                 ])
             } again: {
-                startAndUpdate(call, start, update)
+                startAndUpdate(call, start, update, by: end)
             }
         }
     }

@@ -1,0 +1,25 @@
+import RaftoralBase
+import RaftoralTransport
+
+/// Stands for another call, and differs from it only in what it declares itself.
+package protocol WrappingCall: ServiceCall {
+    var wrapped: any ServiceCall { get }
+}
+
+extension WrappingCall {
+    package var onCancel: (() -> Void)? {
+        get { wrapped.onCancel }
+        set { wrapped.onCancel = newValue }
+    }
+    package var isCancelled: Bool { wrapped.isCancelled }
+    package var trace: TraceContext? { wrapped.trace }
+    package var deadline: Nanoseconds? { wrapped.deadline }
+    package var isForwarded: Bool { wrapped.isForwarded }
+    package var callID: String { wrapped.callID }
+    package var copy: UInt32 { wrapped.copy }
+    package var supportedFeatures: String { wrapped.supportedFeatures }
+    package var clientName: String { wrapped.clientName }
+    package var origin: Caller? { wrapped.origin }
+    package var obstacleToWaiting: GRPCStatus? { wrapped.obstacleToWaiting }
+    package func respond(_ bytes: [UInt8]) { wrapped.respond(bytes) }
+}

@@ -86,26 +86,6 @@ extension ExecutionRejection {
             StatusDetails("temporal.api.errordetails.v1.WorkflowExecutionAlreadyStartedFailure", details.encoded())
         )
     }
-
-    /// Says of each of the two operations of an update-with-start what became of it.
-    func failOperations(_ call: any ServiceCall, isOfStart: Bool) {
-        let status = failure.status
-        let details = failure.details ?? StatusDetails.usual(for: status)
-        typealias Status = Temporal.MultiOperationExecutionFailure.OperationStatus
-        let reason = Status(
-            code: Int32(status.code.rawValue), message: status.message,
-            details: (details.flatMap { try? Temporal.AnyValue(decoding: $0.encoded) }).map { [$0] } ?? [])
-        let aborted = Status(
-            code: Int32(GRPCCode.aborted.rawValue), message: "Operation was aborted.",
-            details: [
-                Temporal.AnyValue(typeUrl: "type.googleapis.com/temporal.api.failure.v1.MultiOperationExecutionAborted")
-            ])
-        let both = Temporal.MultiOperationExecutionFailure(
-            statuses: isOfStart ? [reason, aborted] : [aborted, reason])
-        call.fail(
-            GRPCStatus(status.code, "Update-with-Start could not be executed."),
-            details: StatusDetails("temporal.api.errordetails.v1.MultiOperationExecutionFailure", both.encoded()))
-    }
 }
 
 extension ServiceCall {

@@ -39,7 +39,7 @@ extension TemporalService {
         serve(Self.describeTaskQueue, on: router)
         serve(Self.updateWorkflowExecution, on: router)
         serve(Self.pollWorkflowExecutionUpdate, on: router)
-        serve(Self.executeMultiOperation, on: router)
+        serve(Self.executeMultiOperation, on: router).refuse = OperationCall.refuse
         serve(Self.resetWorkflowExecution, on: router)
         serve(Self.pauseActivityExecution, on: router)
         serve(Self.unpauseActivityExecution, on: router)

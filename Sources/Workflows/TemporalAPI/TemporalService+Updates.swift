@@ -161,14 +161,13 @@ extension TemporalService {
     func executeMultiOperation(_ call: any ServiceCall, _ request: Temporal.ExecuteMultiOperationRequest) {
         guard request.operations.count == 2, case .startWorkflow(let start)? = request.operations[0].operation,
             case .updateWorkflow(let update)? = request.operations[1].operation
-        else { return call.fail(.invalidArgument, "Operations have to be [Start, Update].") }
-        if let reason = start.problemBesideUpdate(in: namespace) {
-            return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: true)
-        }
-        if let reason = update.problem(beside: start, in: namespace) {
-            return ExecutionRejection.invalid(reason).failOperations(call, isOfStart: false)
-        }
-        if acceptsCallbacks(of: update, call) { startAndUpdate(call, prepared(start), prepared(update), by: endOfWait) }
+        else { return call.fail(.invalidArgument, "Operations have to be exactly [Start, Update].") }
+        let updating = OperationCall(call, .update())
+        guard OperationCall(call, .start).accept(unless: start.problemBesideUpdate(in: namespace)),
+            updating.accept(unless: update.problem(beside: start, in: namespace)),
+            acceptsCallbacks(of: update, updating)
+        else { return }
+        startAndUpdate(call, prepared(start), prepared(update), by: endOfWait)
     }
 
     private func startAndUpdate(
@@ -176,18 +175,19 @@ extension TemporalService {
         _ update: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds
     ) {
         let command = ExecutionCommand.Start(runID: node.makeRunID(), request: start, update: update)
-        propose(command, for: call) { result in
+        propose(command, for: OperationCall(call, .start)) { result in
             if case .success(.refused(let rejection)) = result {
                 switch rejection {
-                case .alreadyStarted, .alreadyEnded, .invalid: return rejection.failOperations(call, isOfStart: true)
-                default: return rejection.failOperations(call, isOfStart: false)
+                case .alreadyStarted, .alreadyEnded, .invalid: return rejection.fail(OperationCall(call, .start))
+                default: return rejection.fail(OperationCall(call, .update()))
                 }
             }
             guard let result = call.succeeded(result), case .started(let run, let runID, let isNew, _) = result else {
                 return
             }
+            let updating = OperationCall(call, .update(hasStarted: isNew))
             // A call starts one run at most: two calls must not terminate each other's runs in turn.
-            awaitUpdate(update.updateID, of: run, until: update.wantedStage, by: end, mayStart: !isNew, call) {
+            awaitUpdate(update.updateID, of: run, until: update.wantedStage, by: end, mayStart: !isNew, updating) {
                 run, stage, outcome in
                 let started = Temporal.StartWorkflowExecutionResponse(
                     runID: runID, started: isNew, status: isNew ? .running : run.shownStatus,
@@ -225,7 +225,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
 
     fileprivate var wantedStage: TemporalService.Stage {
         let stage = waitPolicy?.lifecycleStage ?? .unspecified
-        return stage == .unspecified ? .accepted : stage
+        return stage == .unspecified ? .completed : stage
     }
 
     fileprivate var problem: String? {

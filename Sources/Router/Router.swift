@@ -43,6 +43,8 @@ package final class Route<Request: MethodRequest> {
     package var refuse: ((any ServiceCall, RequestRefusal, [UInt8]) -> Void)?
     /// Gets the leader's encoded answer when the caller has gone meanwhile.
     package var abandon: (([UInt8]) -> Void)?
+    /// Completes a request that names no namespace, before the caller's role is checked.
+    package var addNamespace: ((any ServiceCall, Request, _ then: @escaping (Request) -> Void) -> Void)?
     /// For a call over the wire that has no deadline. Nil: the handler ends its waits itself, or is meant to keep waiting.
     package var timeoutMilliseconds: UInt64?
 
@@ -134,7 +136,14 @@ package final class Router {
         if let refusal = check?(bytes) { return route.refuse(call, refusal, bytes) }
         do throws(DecodingFailure) {
             let request = try Request(decoding: bytes)
-            admit(call, request, route)
+            guard let addNamespace = route.addNamespace, request.requestedNamespace.isEmpty else {
+                return admit(call, request, route)
+            }
+            addNamespace(call, request) { [self] named in
+                // A refusal must not tell the name of another tenant's namespace.
+                let isOwn = caller(of: call, has: route.method.role, in: named.namespaceName)
+                admit(call, isOwn ? named : request, route)
+            }
         } catch {
             route.refuse(call, RequestRefusal(reason: error.description), bytes)
         }

@@ -126,9 +126,7 @@ final class NexusQueues: NexusCarrier {
             watch(attempt, in: queue)
             return match(queue)
         }
-        var writer = ByteWriter(capacity: Self.tokenByteCount)
-        for _ in 0..<Self.tokenByteCount / 8 { writer.append(fixed: node.makeSecretWord()) }
-        let token = writer.bytes
+        let token = NexusTaskToken.make(in: poller.key.namespace, on: node)
         let timer = node.clock.schedule(after: .milliseconds(UInt64(task.timeoutMilliseconds))) { [weak self] in
             self?.finish(token, with: .upstreamTimeout)
         }

@@ -43,7 +43,7 @@ extension TemporalService {
     /// Nil: the call has failed.
     private func task(_ token: [UInt8], _ call: any ServiceCall) -> NexusQueues.HandedOut? {
         guard token.count == NexusQueues.tokenByteCount else {
-            call.fail(.invalidArgument, "the task token is not one that this cluster gave")
+            refuse(token: token, call)
             return nil
         }
         guard let task = queues.handedOut[token] else {

@@ -179,8 +179,10 @@ final class PendingQueries {
         // A long replay takes its time.
         query.patience = min(2 * query.patience, .seconds(60))
         poller.timer?.cancel()
+        // The token has no run. It names the node, the query and the namespace instead.
         let token = TaskToken(
-            scheduledEventID: Int64(bitPattern: node.id.rawValue), startedIndex: LogIndex(rawValue: number))
+            scheduledEventID: Int64(bitPattern: node.id.rawValue), startedIndex: LogIndex(rawValue: number),
+            workflowHash: UInt64(run.state.namespace))
         poller.call.respond(run.queryTaskAnswer(token: token.encoded(), query: query.query, hasCache: poller.isSticky))
         return true
     }

@@ -21,7 +21,18 @@ extension TemporalService {
 
     /// Puts the reason into the history. A worker only logs it, and the task would time out without an explanation.
     func failWorkflowTask(_ call: any ServiceCall, _ refusal: RequestRefusal, completion: [UInt8], _ router: Router) {
-        let request = Temporal.RespondWorkflowTaskFailedRequest(refusal, completion: completion)
+        var request = Temporal.RespondWorkflowTaskFailedRequest(refusal, completion: completion)
+        guard request.namespace.isEmpty else { return failWorkflowTask(call, refusal, request, router) }
+        findNamespace(ofTask: request.taskToken, RefusedCall(call, refusal.status)) { name in
+            request.namespace = name ?? ""
+            failWorkflowTask(call, refusal, request, router)
+        }
+    }
+
+    private func failWorkflowTask(
+        _ call: any ServiceCall, _ refusal: RequestRefusal, _ request: Temporal.RespondWorkflowTaskFailedRequest,
+        _ router: Router
+    ) {
         guard router.allows(call, in: request.namespace) else { return call.fail(refusal.status) }
         let service = Self(workflows: workflows, namespace: request.namespaceName)
         let call = RefusedCall(call, refusal.status)

@@ -15,14 +15,14 @@ extension TemporalService {
         serve(Self.signalWithStartWorkflowExecution, on: router)
         serve(Self.getWorkflowExecutionHistory, on: router)
         serve(Self.getWorkflowExecutionHistoryReverse, on: router)
-        serve(Self.respondWorkflowTaskFailed, on: router)
-        serve(Self.recordActivityTaskHeartbeat, on: router)
+        serve(report: Self.respondWorkflowTaskFailed, on: router)
+        serve(report: Self.recordActivityTaskHeartbeat, on: router)
         serve(Self.recordActivityTaskHeartbeatById, on: router)
-        serve(Self.respondActivityTaskCompleted, on: router)
+        serve(report: Self.respondActivityTaskCompleted, on: router)
         serve(Self.respondActivityTaskCompletedById, on: router)
-        serve(Self.respondActivityTaskFailed, on: router)
+        serve(report: Self.respondActivityTaskFailed, on: router)
         serve(Self.respondActivityTaskFailedById, on: router)
-        serve(Self.respondActivityTaskCanceled, on: router)
+        serve(report: Self.respondActivityTaskCanceled, on: router)
         serve(Self.respondActivityTaskCanceledById, on: router)
         serve(Self.requestCancelWorkflowExecution, on: router)
         serve(Self.signalWorkflowExecution, on: router)
@@ -30,9 +30,9 @@ extension TemporalService {
         serve(Self.pauseWorkflowExecution, on: router)
         serve(Self.unpauseWorkflowExecution, on: router)
         serve(Self.deleteWorkflowExecution, on: router)
-        serve(Self.respondNexusTaskCompleted, on: router)
-        serve(Self.respondNexusTaskFailed, on: router)
-        serve(Self.respondQueryTaskCompleted, on: router)
+        serve(report: Self.respondNexusTaskCompleted, isOfNexus: true, on: router)
+        serve(report: Self.respondNexusTaskFailed, isOfNexus: true, on: router)
+        serve(report: Self.respondQueryTaskCompleted, on: router)
         serve(Self.resetStickyTaskQueue, on: router)
         serve(Self.queryWorkflow, on: router)
         serve(Self.describeWorkflowExecution, on: router)
@@ -49,7 +49,7 @@ extension TemporalService {
         serve(Self.unpauseActivity, on: router)
         serve(Self.resetActivity, on: router)
         serve(Self.updateActivityOptions, on: router)
-        serve(Self.respondWorkflowTaskCompleted, on: router).refuse = { [unowned router] in
+        serve(report: Self.respondWorkflowTaskCompleted, on: router).refuse = { [unowned router] in
             failWorkflowTask($0, $1, completion: $2, router)
         }
         registerPolls(on: router)
@@ -71,6 +71,23 @@ extension TemporalService {
             if name.isExactly(defaultNamespace) { return standard(call, request) }
             handler(Self(workflows: workflows, namespace: name))(call, request)
         }
+    }
+
+    @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    private func serve<Request: TaskReport>(
+        report handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, isOfNexus: Bool = false,
+        on router: Router
+    ) -> Route<Request> {
+        let route = serve(handler, on: router)
+        let find = isOfNexus ? findNamespace(ofNexusTask:_:_:) : findNamespace(ofTask:_:_:)
+        route.addNamespace = { call, request, proceed in
+            find(request.taskToken, call) { name in
+                var named = request
+                named.namespace = name ?? ""
+                proceed(named)
+            }
+        }
+        return route
     }
 
     /// Every node that a poll passes ends it if its worker has shut down there.

@@ -73,12 +73,6 @@ extension TemporalService {
 
     // MARK: - Workflow tasks
 
-    private func token(_ bytes: [UInt8], _ call: any ServiceCall) -> TaskToken? {
-        if !bytes.isEmpty, let token = try? TaskToken(decoding: bytes) { return token }
-        call.fail(.invalidArgument, "the task token is not one that this cluster gave")
-        return nil
-    }
-
     func respondWorkflowTaskCompleted(
         _ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskCompletedRequest
     ) {

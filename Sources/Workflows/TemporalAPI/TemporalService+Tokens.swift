@@ -1,0 +1,100 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralProtobuf
+import RaftoralRouter
+import RaftoralTemporalMessages
+
+/// The request by which a worker reports about a task. Its token names the namespace, so the request need not.
+protocol TaskReport: MethodRequest {
+    var namespace: String { get set }
+    var taskToken: [UInt8] { get }
+}
+
+extension Temporal.RespondWorkflowTaskCompletedRequest: TaskReport {}
+extension Temporal.RespondWorkflowTaskFailedRequest: TaskReport {}
+extension Temporal.RespondQueryTaskCompletedRequest: TaskReport {}
+extension Temporal.RecordActivityTaskHeartbeatRequest: TaskReport {}
+extension Temporal.RespondActivityTaskCompletedRequest: TaskReport {}
+extension Temporal.RespondActivityTaskFailedRequest: TaskReport {}
+extension Temporal.RespondActivityTaskCanceledRequest: TaskReport {}
+extension Temporal.RespondNexusTaskCompletedRequest: TaskReport {}
+extension Temporal.RespondNexusTaskFailedRequest: TaskReport {}
+
+// Reading the task tokens that callers send. Nothing in a token is trusted: it only says where to look.
+extension TemporalService {
+    /// Nil: the call fails.
+    func token(_ bytes: [UInt8], _ call: any ServiceCall) -> TaskToken? {
+        // The token of a query has no run, and a node's id in the place of the event.
+        if !bytes.isEmpty, let token = try? TaskToken(decoding: bytes),
+            token.run == 0 || (0..<Self.impossibleEventID).contains(token.scheduledEventID)
+        {
+            return token
+        }
+        refuse(token: bytes, call)
+        return nil
+    }
+
+    /// During a move from Temporal's server, programs ask the other server after `NOT_FOUND`. For a run that is here, that status
+    /// would make them drop their result.
+    func refuse(token: [UInt8], _ call: any ServiceCall) {
+        let reason = "the task token is not one that this cluster gave"
+        guard let execution = Temporal.WorkflowExecution(tokenOfTemporal: token) else {
+            return call.fail(.invalidArgument, reason)
+        }
+        workflows.read(for: call) { _ in
+            runs.lookUp(.workflow(id: execution.workflowID, runID: execution.runID), in: namespace, for: call) { run in
+                guard run == nil else { return call.fail(.invalidArgument, "\(reason): name the activity by its id") }
+                call.fail(.notFound, "the task token is from Temporal's server, and its run is not here: report there")
+            }
+        }
+    }
+
+    /// Gives `body` the namespace of a workflow task, an activity or a query; nil when the token tells none.
+    func findNamespace(ofTask bytes: [UInt8], _ call: any ServiceCall, _ body: @escaping (String?) -> Void) {
+        guard let token = try? TaskToken(decoding: bytes) else { return body(nil) }
+        guard token.run > 0 else { return findNamespace(number: .init(exactly: token.workflowHash), call, body) }
+        if let run = engine.cache[token.run] { return body(run.namespace) }
+        workflows.read(for: call) { _ in
+            // A lookup brings the run into the cache, whichever namespace it has.
+            runs.lookUp(.index(token.run), in: defaultNamespace, for: call) { _ in
+                body(engine.cache[token.run]?.namespace)
+            }
+        }
+    }
+
+    func findNamespace(ofNexusTask token: [UInt8], _ call: any ServiceCall, _ body: @escaping (String?) -> Void) {
+        findNamespace(number: NexusTaskToken.namespace(of: token), call, body)
+    }
+
+    private func findNamespace(number: Namespace.Number?, _ call: any ServiceCall, _ body: @escaping (String?) -> Void)
+    {
+        guard let number else { return body(nil) }
+        if let known = engine.namespaces[number: number] { return body(known.name) }
+        workflows.read(for: call) { body($0.namespaces[number: number]?.name) }
+    }
+}
+
+/// The token of a Nexus task has the number of the worker's namespace, and 96 bits that cannot be guessed.
+enum NexusTaskToken {
+    static func make(in namespace: Namespace.Number, on node: NodeContext) -> [UInt8] {
+        let words = [UInt64(namespace) << 32 | node.makeSecretWord() >> 32, node.makeSecretWord()]
+        return words.map(\.bigEndian).withUnsafeBytes { Array($0) }
+    }
+
+    static func namespace(of token: [UInt8]) -> Namespace.Number? {
+        guard token.count == NexusQueues.tokenByteCount else { return nil }
+        return token.prefix(4).reduce(0) { $0 << 8 | Namespace.Number($1) }
+    }
+}
+
+extension Temporal.WorkflowExecution {
+    /// The tokens of Temporal's server have the UUID of a namespace, a workflow id and a run id as their first fields.
+    fileprivate init?(tokenOfTemporal token: [UInt8]) {
+        let texts: [String] = token.withUnsafeBytes { bytes in
+            (1...3).map { bytes.protobufField($0).map { String(decoding: $0, as: UTF8.self) } ?? "" }
+        }
+        guard texts[0].utf8.count == 36, texts.allSatisfy({ Validation.name($0, "Id") == nil }) else { return nil }
+        self.init(workflowID: texts[1], runID: texts[2])
+    }
+}

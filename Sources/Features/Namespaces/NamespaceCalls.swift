@@ -90,6 +90,8 @@ struct NamespaceCalls {
                     workflowPause: workflows.engine.rules.level >= Version.rulesLevel,
                     standaloneActivities: workflows.engine.rules.readsStore,
                     workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel,
+                    // Under a leader that gives no advice, workers would shrink to one poll and stay there.
+                    pollerAutoscaling: workflows.engine.rules.level >= Version.correctionsLevel,
                     standaloneNexusOperation: workflows.engine.rules.hasNexus,
                     workflowUpdateCallbacks: workflows.engine.rules.hasNexus,
                     standaloneActivityStartDelay: workflows.engine.rules.readsStore,

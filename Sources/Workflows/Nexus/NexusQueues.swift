@@ -134,7 +134,11 @@ final class NexusQueues: NexusCarrier {
             namespace: poller.key.namespace, isCancellation: task.isCancellation, attempt: attempt, timer: timer)
         queue.workers.dispatched.count(now: tasks.now)
         poller.timer?.cancel()
-        poller.call.respond(Temporal.PollNexusTaskQueueResponse(taskToken: token, request: task.request))
+        let age = tasks.group.milliseconds - attempt.dueMilliseconds
+        poller.meetTask(ageMilliseconds: age, of: queue.workers, hasBacklog: !queue.attempts.isEmpty)
+        poller.call.respond(
+            Temporal.PollNexusTaskQueueResponse(
+                taskToken: token, request: task.request, pollerScalingDecision: poller.advice(now: tasks.now)))
     }
 
     func finish(_ token: [UInt8], with outcome: NexusOutcome, completion: @escaping NexusAttempt.Completion = { _ in })

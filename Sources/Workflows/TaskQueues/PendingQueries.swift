@@ -183,7 +183,9 @@ final class PendingQueries {
         let token = TaskToken(
             scheduledEventID: Int64(bitPattern: node.id.rawValue), startedIndex: LogIndex(rawValue: number),
             workflowHash: UInt64(run.state.namespace))
-        poller.call.respond(run.queryTaskAnswer(token: token.encoded(), query: query.query, hasCache: poller.isSticky))
+        var task = run.queryTaskAnswer(token: token.encoded(), query: query.query, hasCache: poller.isSticky)
+        task.pollerScalingDecision = poller.advice(now: dispatcher.now)
+        poller.call.respond(task)
         return true
     }
 

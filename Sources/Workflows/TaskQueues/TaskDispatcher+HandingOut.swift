@@ -180,7 +180,7 @@ extension TaskDispatcher {
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
                 identity: poller.identity, requestID: requestID(for: poller), version: poller.version.text)
             offered[offer.requestID] = .waiting(poller)
-            (poller.isOffered, poller.isReclaiming) = (true, false)
+            (poller.isOffered, poller.isReclaiming, poller.isBehind) = (true, false, false)
             return offer
         }
     }
@@ -243,16 +243,19 @@ extension TaskDispatcher {
 
     /// False: the task is over.
     private func give(_ token: TaskToken, to poller: Poller) -> Bool {
-        let queue = queues[poller.key]
+        let (queue, now) = (queues[poller.key], now)
         let answer: [UInt8]?
         if poller.key.kind == .workflow {
             var task = workflowTaskAnswer(token, hasCache: poller.isSticky)
             if poller.isReclaiming { task?.queries = [:] }
             // SDKs poll their own queue more while it has a backlog.
             task?.backlogCountHint = Int64(queue?.taskCount ?? 0)
+            if let advice = poller.advice(now: now) { task?.pollerScalingDecision = advice }
             answer = task?.encoded()
         } else {
-            answer = engine.run(token.run)?.activityTaskAnswer(token)?.encoded()
+            var task = engine.run(token.run)?.activityTaskAnswer(token)
+            if let advice = poller.advice(now: now) { task?.pollerScalingDecision = advice }
+            answer = task?.encoded()
         }
         guard let answer else { return false }
         queue?.dispatched.count(now: now)

@@ -31,6 +31,8 @@ extension TaskDispatcher {
     private func handOut(_ entry: TaskQueue.Entry, of queue: TaskQueue) {
         guard let poller = takePoller(of: queue) else { return }
         remove(entry.task, hasLeft: true)
+        let age = group.milliseconds - entry.stored.position.dueMilliseconds
+        poller.meetTask(ageMilliseconds: age, of: queue, hasBacklog: !queue.isEmpty)
         let isHandedOut = handOut(entry, to: poller)
         if isHandedOut || injectedBugs.contains(.keepsDeadTasks) { spend(entry.stored.priority, of: queue) }
         if !isHandedOut { returnToQueue(poller) }

@@ -25,7 +25,9 @@ extension TaskDispatcher {
             $0.key.of(.unversioned)
         }
         for (key, versions) in polled.prefix(Self.reportedQueueCountMax) where nameByteCount < Self.reportByteCountMax {
-            let identities = Dictionary(versions.flatMap { $0.identities.map { ($0.key, $0.value) } }) { max($0, $1) }
+            let identities = Dictionary(versions.flatMap { $0.identities.map { ($0.key, $0.value.time) } }) {
+                max($0, $1)
+            }
             var report = QueueReport(
                 name: key.name, isForActivities: key.kind == .activity,
                 holdsTasksBack: versions.contains { $0.settings?.holdsTasksBack == true || $0.rate.perSecond != nil },

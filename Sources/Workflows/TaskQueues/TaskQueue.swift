@@ -88,6 +88,12 @@ final class Poller {
     var isOffered = false
     /// It is to get a task again. That task lacks the events since its first hand-out, so no query may travel with it.
     var isReclaiming = false
+    /// When it began to wait in its queue.
+    fileprivate(set) var arrival: Nanoseconds?
+    /// Its task comes from a backlog that more polls would shorten.
+    var isBehind = false
+    /// The encoded `worker_version_capabilities` of its request.
+    var capabilities: [UInt8] = []
 
     init(
         call: any ServiceCall, key: TaskQueueKey, identity: String, workerKey: String, isSticky: Bool,
@@ -145,7 +151,7 @@ final class TaskQueue {
     private(set) var pollers: Deque<Poller> = []
     /// When a worker last polled, and which ones do.
     var polledAt: Nanoseconds = 0
-    private(set) var identities: [String: Nanoseconds] = [:]
+    private(set) var identities: [String: (time: Nanoseconds, capabilities: [UInt8])] = [:]
     /// It is the queue of one worker.
     private(set) var isSticky = false
     /// Of that worker.
@@ -251,10 +257,11 @@ final class TaskQueue {
 
     func add(_ poller: Poller, now: Nanoseconds) {
         pollers.append(poller)
+        poller.arrival = now
         (polledAt, isSticky) = (now, poller.isSticky)
         if isSticky { stickyVersion = poller.version }
         if identities.count >= Self.identityCountMax, identities[poller.identity] == nil { return }
-        identities[poller.identity] = now
+        identities[poller.identity] = (now, poller.capabilities)
     }
 
     func isPolled(within span: Nanoseconds, now: @autoclosure () -> Nanoseconds) -> Bool {
@@ -274,7 +281,7 @@ final class TaskQueue {
 
     func takePoller() -> Poller? { pollers.popFirst() }
 
-    func forgetPollers(before time: Nanoseconds) { identities = identities.filter { $0.value >= time } }
+    func forgetPollers(before time: Nanoseconds) { identities = identities.filter { $0.value.time >= time } }
 
     func forgetPoller(_ identity: String) { identities[identity] = nil }
 }

@@ -114,10 +114,12 @@ struct QueueDescription {
                 Temporal.WorkerDeploymentOptions(
                     deploymentName: $0.deploymentName, buildID: $0.buildID, workerVersioningMode: .versioned)
             }
-            return queue.identities.ordered { $0.key < $1.key }.map { identity, time in
+            return queue.identities.ordered { $0.key < $1.key }.map { identity, poll in
                 Temporal.PollerInfo(
-                    lastAccessTime: Temporal.Timestamp(milliseconds: milliseconds - Int64((now - time) / 1_000_000)),
-                    identity: identity, ratePerSecond: ratePerSecond, deploymentOptions: options)
+                    lastAccessTime: Temporal.Timestamp(
+                        milliseconds: milliseconds - Int64((now - poll.time) / 1_000_000)),
+                    identity: identity, ratePerSecond: ratePerSecond, workerVersionCapabilities: poll.capabilities,
+                    deploymentOptions: options)
             }
         }
     }

@@ -15,6 +15,7 @@ extension TemporalService {
         then poll: @escaping () -> Void
     ) {
         let (call, version) = (poller.call, poller.version)
+        poller.capabilities = capabilities
         guard options.isEmpty || call.accept(unless: Validation.version(options: options)) else { return }
         guard !version.isUnversioned else { return accept(unversioned: call, capabilities) ? poll() : () }
         guard !poller.isSticky, dispatcher.isLeading,

@@ -36,7 +36,7 @@ package struct StatusDetails {
     func status(_ status: GRPCStatus) -> [UInt8] {
         var writer = ProtobufWriter()
         writer.number(1, UInt64(status.code.rawValue))
-        writer.text(2, String(status.message.prefix(GRPCStatus.messageByteCountMax)))
+        writer.text(2, String(decoding: status.message.utf8.prefix(GRPCStatus.messageByteCountMax), as: UTF8.self))
         writer.bytes(3, encoded)
         return writer.bytes
     }

@@ -45,8 +45,10 @@ struct NamespaceCalls {
     }
 
     private func accept(name: String, id: String, _ call: any ServiceCall) -> Bool {
-        call.accept(
-            unless: name.isEmpty == id.isEmpty ? "the request must have either the name or the id of a namespace" : nil)
+        guard name.isEmpty == id.isEmpty else { return true }
+        return call.accept(
+            unless: name.isEmpty
+                ? "Namespace not set on request." : "the request must have either the name or the id of a namespace")
     }
 
     func describeNamespace(_ call: any ServiceCall, _ request: Temporal.DescribeNamespaceRequest) {

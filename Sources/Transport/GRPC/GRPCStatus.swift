@@ -36,7 +36,7 @@ public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
 
     public static let ok = GRPCStatus(code: .ok)
     /// The message of a status on the wire. A longer one is cut.
-    public static let messageByteCountMax = 2048
+    public static let messageByteCountMax = 4_000
 
     public var isOK: Bool { code == .ok }
     public var description: String { message.isEmpty ? "\(code)" : "\(code): \(message)" }

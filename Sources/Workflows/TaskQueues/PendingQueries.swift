@@ -38,6 +38,8 @@ final class PendingQueries {
     private var lastNumber: UInt64 = 0
     /// A queue that nobody has polled for this long has no worker.
     private static let workerSilence = Nanoseconds.seconds(20)
+    /// The failure in the error of a query. With a larger one, the caller gets only the message.
+    fileprivate static let failureByteCountMax = 40 << 10
 
     init(node: NodeContext, dispatcher: TaskDispatcher) {
         self.node = node
@@ -104,7 +106,7 @@ final class PendingQueries {
         guard let query = queries[number], !query.isOut else { return }
         let run = run(of: query)
         if run.isPaused {
-            remove(number)?.call.respond(Temporal.QueryWorkflowResponse(queryRejected: .init(status: .paused)))
+            remove(number)?.call.respond(run.queryRejection(.paused))
         } else if let reason = obstacle(to: query, run) {
             if let call = remove(number)?.call { ExecutionRejection.notReady(reason).fail(call) }
         } else if run.state.workflowTask != nil {
@@ -200,7 +202,7 @@ final class PendingQueries {
         } else if let reason = Validation.payload(result.answer.count) {
             query.call.failQuery(reason)
         } else {
-            query.call.respond(Temporal.QueryWorkflowResponse(queryResult: result.answer))
+            query.call.respond(query.run.queryResponse(result.answer))
         }
         return true
     }
@@ -233,10 +235,13 @@ final class PendingQueries {
 extension ServiceCall {
     /// - Parameter failure: `temporal.api.failure.v1.Failure`
     func failQuery(_ reason: String, _ failure: [UInt8] = []) {
+        // The trailers have the reason twice, and the failure repeats it. A client that finds them too large reports neither.
+        let isLong = reason.utf8.count > GRPCStatus.messageByteCountMax / 2
+        let fits = failure.count <= (isLong ? GRPCStatus.messageByteCountMax : PendingQueries.failureByteCountMax)
         fail(
             GRPCStatus(.invalidArgument, reason),
             details: StatusDetails(
                 "temporal.api.errordetails.v1.QueryFailedFailure",
-                Temporal.QueryFailedFailure(failure: failure).encoded()))
+                Temporal.QueryFailedFailure(failure: fits ? failure : []).encoded()))
     }
 }

@@ -22,6 +22,14 @@ extension Temporal.WorkflowExecution {
 }
 
 extension Execution {
+    func queryResponse(_ result: [UInt8]) -> Temporal.QueryWorkflowResponse {
+        .init(queryResult: result, link: link(reason: "Query processed"))
+    }
+
+    func queryRejection(_ status: Temporal.WorkflowExecutionStatus) -> Temporal.QueryWorkflowResponse {
+        .init(queryRejected: .init(status: status), link: link(reason: "Query rejected"))
+    }
+
     /// For a call that has left no event.
     func link(reason: String) -> Temporal.Link {
         Temporal.Link(

@@ -183,10 +183,9 @@ struct TemporalService {
         workflows.read(for: call) { _ in
             runs.find(request.execution, in: namespace, for: call) { run in
                 if run.isRejected(by: request.queryRejectCondition) {
-                    return call.respond(
-                        Temporal.QueryWorkflowResponse(queryRejected: Temporal.QueryRejected(status: run.state.status)))
+                    return call.respond(run.queryRejection(run.state.status))
                 }
-                if let function = run.function { return answer(call, query, of: function) }
+                if let function = run.function { return answer(call, query, of: function, run) }
                 guard dispatcher.isLeading else { return call.fail(.unavailable, "another node leads: ask again") }
                 dispatcher.queries.ask(call, query, of: run)
             }
@@ -194,13 +193,15 @@ struct TemporalService {
     }
 
     /// A Swift workflow answers with what it has published.
-    private func answer(_ call: any ServiceCall, _ query: Temporal.WorkflowQuery, of function: WorkflowRun) {
+    private func answer(
+        _ call: any ServiceCall, _ query: Temporal.WorkflowQuery, of function: WorkflowRun, _ run: Execution
+    ) {
         let value = function.published(query.queryType)
         guard value != nil || query.queryType == WorkflowRun.progressKey else {
             let reason = "the Swift workflow has published no '\(query.queryType)': check the name, or ask later"
             return call.failQuery(reason, Temporal.Failure(message: reason, source: "Swift").encoded())
         }
-        call.respond(Temporal.QueryWorkflowResponse(queryResult: (value ?? .null).list))
+        call.respond(run.queryResponse((value ?? .null).list))
     }
 }
 

@@ -78,17 +78,30 @@ extension VisibilityCalls {
 
 extension Logic<Term> {
     init(workers query: String) throws(FilterProblem) {
-        try self.init(try FilterSyntax(query)) {
+        let (filter, names) = (try FilterSyntax(query), Temporal.WorkerHeartbeat.filterNames)
+        // An empty list would look as if there were no such workers.
+        if let unknown = filter.root.terms.first(where: { !names.contains($0.name) && $0.name != "status" }) {
+            throw .invalid("workers have no '\(unknown.name.prefix(100))': use \(names.joined(separator: ", "))")
+        }
+        try self.init(filter) {
             .custom($0, $0 == "StartTime" || $0 == "HeartbeatTime" ? .datetime : .keyword)
         }
     }
 }
 
 extension Temporal.WorkerHeartbeat {
+    fileprivate static let filterNames = [
+        "WorkerInstanceKey", "WorkerIdentity", "HostName", "TaskQueue", "DeploymentName", "BuildId", "SdkName",
+        "SdkVersion",
+        "WorkerStatus", "Status", "StartTime", "HeartbeatTime",
+    ]
+
+    private var version: Temporal.WorkerDeploymentVersion? { try? .init(decoding: deploymentVersion) }
+
     func matches(_ term: Term) -> Bool {
         switch term.subject {
         case .column, .wait, .waits: false
-        case .hasAttribute(let name): (value(of: name) != nil) != term.isNegated
+        case .hasAttribute(let name): ((value(of: name) ?? .text("")) != .text("")) != term.isNegated
         case .attribute(let name, let tests, _):
             value(of: name).map { value in tests.contains { $0.test.passes(value) } != term.isNegated } ?? false
         }
@@ -105,7 +118,9 @@ extension Temporal.WorkerHeartbeat {
         case "TaskQueue": .text(taskQueue)
         case "SdkName": .text(sdkName)
         case "SdkVersion": .text(sdkVersion)
-        case "WorkerStatus": .text(status == .shuttingDown ? "ShuttingDown" : "Running")
+        case "DeploymentName": .text(version?.deploymentName ?? "")
+        case "BuildId": .text(version?.buildID ?? "")
+        case "WorkerStatus", "Status", "status": .text(status == .shuttingDown ? "ShuttingDown" : "Running")
         case "StartTime": time(startTime)
         case "HeartbeatTime": time(heartbeatTime)
         default: nil

@@ -70,6 +70,8 @@ package final class Router {
     package var catchUp: (any ServiceCall, @escaping () -> Void) -> Void = { $1() }
     /// The check of a path's requests. Set it before the methods are served.
     package var requestCheck: (_ path: String) -> RequestCheck? = { _ in nil }
+    /// Rewrites a request whose texts cannot be decoded. Nil: there is nothing to rewrite.
+    package var rewriteTexts: (_ path: String, _ request: [UInt8]) -> [UInt8]? = { _, _ in nil }
     /// Why the methods that need runs cannot be served now.
     package var obstacleToRuns: () -> String? = { nil }
     /// Hears of each caller that lacks the role for its call. Set it before `open`.
@@ -145,6 +147,11 @@ package final class Router {
                 admit(call, isOwn ? named : request, route)
             }
         } catch {
+            if case .invalidText = error.reason, let request = rewriteTexts(route.method.path, Array(bytes)),
+                request.count <= limits.wire.messageByteCountMax
+            {
+                return receive(call, of: route.method, request: request)
+            }
             route.refuse(call, RequestRefusal(reason: error.description), bytes)
         }
     }

@@ -29,7 +29,7 @@ struct PublicCall {
 /// Checks an encoded request against its public type, with the fields that the node does not decode. Unchecked, because it
 /// points to constant data.
 struct RequestCheck: @unchecked Sendable {
-    fileprivate let type: UnsafePointer<raftoral_message_type>
+    let type: UnsafePointer<raftoral_message_type>
 
     /// Nil: the request may be decoded and stored.
     func refusal(of bytes: UnsafeRawBufferPointer) -> RequestRefusal? {

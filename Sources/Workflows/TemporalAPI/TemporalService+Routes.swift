@@ -53,6 +53,7 @@ extension TemporalService {
             failWorkflowTask($0, $1, completion: $2, router)
         }
         registerPolls(on: router)
+        router.rewriteTexts = { PublicCall.checks[$0]?.replacingNUL(in: $1) }
         for call in PublicCall.all {
             guard let feature = call.missingFeature else { continue }
             router.refuse(

@@ -99,6 +99,7 @@ extension TaskDispatcher {
             let free = PriorityLevel.laneCountMax - level.lanes.count
             guard let first = level.nextKey, level.isUnread || free >= PriorityLevel.laneCountMax / 4 else { continue }
             // Keys that a limit holds back would be searched again and again.
+            guard !level.isSearchedOut else { continue }
             guard level.isUnread || now >= queue.searchAt else {
                 watched.insert(queue.key)
                 continue
@@ -111,11 +112,16 @@ extension TaskDispatcher {
     /// Lanes that have had their turn, or cannot have one now, give their places to those that only the store has.
     private func makeRoom(in level: PriorityLevel, of queue: TaskQueue) {
         let isOpen = isOpen(queue)
+        // Otherwise a slot can become free without an effect that names this queue.
+        let hearsOfFreeSlots =
+            queue.promised.isEmpty && engine.namespaces[number: queue.key.namespace]?.slotCounts.isFull == false
         for lane in level.lanes {
-            let isHeldBack = isOpen && nextTaskAt(of: lane, in: queue) > now
+            let leavesAt = isOpen ? nextTaskAt(of: lane, in: queue) : 0
+            let isHeldBack = leavesAt > now
             guard isHeldBack || lane.taskCount == 0 && lane.unread != .first else { continue }
             guard lane.entries.allSatisfy({ $0.task.run != nil && $0.expires == nil }) else { continue }
             if isHeldBack { queue.searchAt = max(queue.searchAt, now + .milliseconds(20)) }
+            if leavesAt < .max || !hearsOfFreeSlots { level.resumeSearch() }
             if lane.taskCount > 0 { lane.unread = .first }
             for entry in lane.entries where entry.lane != nil { remove(entry.task) }
             level.remove(lane)

@@ -101,6 +101,7 @@ extension TaskDispatcher {
         for queue in all {
             if settings?.tasksPerSecondPerKey != queue.settings?.tasksPerSecondPerKey { queue.keyRates = KeyRates() }
             queue.settings = settings
+            for level in queue.levels { level?.resumeSearch() }
         }
         // A free slot goes to the version that has waited longest.
         for queue in all.count > 1 ? all.ordered(by: { $0.servedAt < $1.servedAt }) : all { match(queue) }

@@ -343,7 +343,14 @@ final class TaskDispatcher {
         recentTasks.forget(now: now)
         guard now >= sweepAt else { return }
         sweepAt = now + .seconds(30)
-        for queue in queues.values where queue.settings != nil { queue.keyRates.prune(now: now) }
+        for queue in queues.values where queue.settings != nil {
+            queue.keyRates.prune(now: now)
+            // So no task depends on an effect alone to be found.
+            for case let level? in queue.levels where level.isSearchedOut {
+                level.repeatRound()
+                watched.insert(queue.key)
+            }
+        }
         // The store has the tasks of a queue that nobody polls. They stay in memory as long as there are few such queues.
         let isCrowded = queues.count > node.limits.node.queuedTaskCountMax / 8
         let unused = queues.values.filter { queue in

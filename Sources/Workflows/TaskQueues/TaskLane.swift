@@ -50,6 +50,8 @@ final class PriorityLevel {
     private(set) var nextKey: UTF8Key?
     /// Since the search began its round, a lane was left to the store.
     private var hasLeftLane = false
+    /// Rounds of the search that have ended since anything happened that could let a task leave.
+    private var idleRoundCount = 0
     /// The turn of the last hand-out.
     private var turn: Double = 0
 
@@ -59,6 +61,13 @@ final class PriorityLevel {
 
     var hasUnread: Bool { nextKey != nil || lanes.contains { $0.unread != nil } }
     var isCrowded: Bool { nextKey != nil && !isUnread }
+    /// A whole round has found only keys that their limits hold back. The round before may have begun before the last change.
+    var isSearchedOut: Bool { idleRoundCount >= 2 }
+
+    /// A key that only the store has may be able to leave now.
+    func resumeSearch() { idleRoundCount = 0 }
+
+    func repeatRound() { idleRoundCount = min(idleRoundCount, 1) }
 
     subscript(key: UTF8Key) -> TaskLane? { byKey[key] }
 
@@ -67,6 +76,7 @@ final class PriorityLevel {
         if let lane = self[key] { return lane }
         guard lanes.count < Self.laneCountMax || isForced else {
             leaveToSearch()
+            resumeSearch()
             return nil
         }
         let lane = TaskLane(level: number, key: key, unread: nextKey == nil ? nil : .first)
@@ -88,7 +98,7 @@ final class PriorityLevel {
     /// - Parameter key: the first one that the search has not read; nil at the end of a round.
     func didSearch(upTo key: UTF8Key?) {
         (isUnread, nextKey) = (false, key ?? (hasLeftLane ? UTF8Key("") : nil))
-        if key == nil { hasLeftLane = false }
+        if key == nil { (hasLeftLane, idleRoundCount) = (false, nextKey == nil ? 0 : idleRoundCount + 1) }
     }
 
     /// A lane gains nothing by a pause. With half a stride it comes before one that has just had its turn.

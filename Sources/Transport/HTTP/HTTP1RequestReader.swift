@@ -134,8 +134,10 @@ final class HTTP1RequestReader {
             head.fields.append(
                 (String(decoding: name, as: UTF8.self).lowercased(), String(decoding: value, as: UTF8.self)))
         }
-        guard head.fields.count(where: { $0.name == "host" }) == 1 else { throw .malformed("it needs one Host header") }
-        (head.authority, head.target) = (head["host"] ?? "", target)
+        let hostCount = head.fields.count { $0.name == "host" }
+        guard hostCount == 1 || hostCount == 0 && isOld else { throw .malformed("it needs one Host header") }
+        // HTTP/1.0 needs no Host, and gets a default (RFC 9112 §3.3). Health checks send that; no browser does.
+        (head.authority, head.target) = (head["host"] ?? "localhost", target)
         // RFC 9112 §3.2.2: the host of a whole URL counts instead.
         if let scheme = ["http://", "https://"].first(where: { target.starts(with: $0.utf8) }) {
             let rest = target.dropFirst(scheme.count)

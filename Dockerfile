@@ -16,7 +16,7 @@ RUN apt-get update -q \
 COPY --from=build /src/.build/dist/raftoral /usr/local/bin/raftoral
 USER raftoral
 VOLUME /data
-EXPOSE 5001
+EXPOSE 5001 7233
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["raftoral"]
 CMD ["--help"]

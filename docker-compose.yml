@@ -5,6 +5,8 @@
 x-node: &node
   image: raftoral
   build: .
+  # Workers in this network connect to raftoral:7233, which stands for all nodes: docs/operating/failover.md.
+  networks: {default: {aliases: [raftoral]}}
   restart: unless-stopped
   # Longer than the node's own grace, so that leadership is handed over and calls under way finish.
   stop_grace_period: 15s
@@ -19,19 +21,19 @@ services:
   node1:
     <<: *node
     hostname: node1
-    command: ["--address", "0.0.0.0:5001", "--data-dir", "/data", "--bootstrap"]
+    command: ["--address", "0.0.0.0:5001", "--client-address", "0.0.0.0:7233", "--data-dir", "/data", "--bootstrap"]
     # These nodes have no TLS and no access file, so only this machine may reach them.
-    ports: ["127.0.0.1:5001:5001"]
+    ports: ["127.0.0.1:5001:5001", "127.0.0.1:7233:7233"]
     volumes: ["node1:/data"]
   node2:
     <<: *node
     hostname: node2
-    command: ["--address", "0.0.0.0:5001", "--data-dir", "/data", "--peers", "node1:5001,node3:5001"]
+    command: ["--address", "0.0.0.0:5001", "--client-address", "0.0.0.0:7233", "--data-dir", "/data", "--peers", "node1:5001,node3:5001"]
     volumes: ["node2:/data"]
   node3:
     <<: *node
     hostname: node3
-    command: ["--address", "0.0.0.0:5001", "--data-dir", "/data", "--peers", "node1:5001,node2:5001"]
+    command: ["--address", "0.0.0.0:5001", "--client-address", "0.0.0.0:7233", "--data-dir", "/data", "--peers", "node1:5001,node2:5001"]
     volumes: ["node3:/data"]
 
 volumes:

@@ -23,6 +23,7 @@ COPIES = {
     "usr/libexec/raftoral/backup": "deploy/backup.sh",
     "usr/share/lintian/overrides/raftoral": "deploy/debian/lintian-overrides",
     f"{DOC}/examples/hello.py": "Examples/Python/hello.py",
+    f"{DOC}/examples/haproxy.cfg": "deploy/haproxy.cfg",
     "DEBIAN/postinst": "deploy/debian/postinst.sh",
     "DEBIAN/prerm": "deploy/debian/prerm.sh",
     "DEBIAN/postrm": "deploy/debian/postrm.sh",

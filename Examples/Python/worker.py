@@ -14,6 +14,7 @@ from datetime import timedelta
 from temporalio import activity, workflow
 from temporalio.client import Client
 from temporalio.envconfig import ClientConfig
+from temporalio.service import DnsLoadBalancingConfig, KeepAliveConfig
 from temporalio.worker import Worker
 
 TASK_QUEUE = "orders"
@@ -81,6 +82,9 @@ class OrderWorkflow:
 async def connect() -> Client:
     options = ClientConfig.load_client_connect_config()
     options.setdefault("target_host", "127.0.0.1:5001")
+    # Use all nodes of a DNS name, and leave one that answers no ping.
+    options["dns_load_balancing_config"] = DnsLoadBalancingConfig()
+    options["keep_alive_config"] = KeepAliveConfig(interval_millis=10_000, timeout_millis=5_000)
     return await Client.connect(**options)
 
 

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralRouter
 import RaftoralTransport
 
 extension Cluster {
@@ -17,6 +18,13 @@ extension Cluster {
         var isDrained = false
         server.drain(grace: deadline - node.clock.now) { isDrained = true }
         handOverLeadership()
+        // The poll of an idle queue would take the whole grace. Those of a busy queue get their tasks first.
+        let pollTimer = node.clock.schedule(after: .milliseconds(node.limits.node.farewellMilliseconds)) { [server] in
+            server.cancelCalls(with: CommandError.shuttingDown.status) {
+                $0.contains("/Poll") && $0.hasSuffix("TaskQueue")
+            }
+        }
+        defer { pollTimer.cancel() }
         await wait(until: deadline) { [unowned self] in
             groups.allSatisfy { !$0.isLeader || $0.successor() == nil }
                 && server.openCallCount <= peers.inboundStreams.count

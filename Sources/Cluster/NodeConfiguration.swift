@@ -10,6 +10,9 @@ public struct NodeConfiguration: Sendable {
     public var address: HostPort
     /// Where the other nodes reach this one. Nil: `address`, with the host name in place of a wildcard.
     public var advertisedAddress: HostPort?
+    /// A second port, for clients and workers. It is closed while the node sends its clients away, so that they try another node.
+    /// It has the TLS, access rules and limits of `address`, and serves no calls between nodes.
+    public var clientAddress: HostPort?
     /// Nil: assigned by the cluster, or 1 for the first node.
     public var nodeID: NodeID?
     /// Start a new cluster when the data directory holds none.

@@ -14,6 +14,13 @@ struct ServeCommand: ParsableCommand {
         name: [.short, .long, .customLong("listen")], help: "Where to listen: HOST:PORT.", transform: HostPort.argument)
     var address: HostPort
 
+    @Option(
+        help: """
+            A second port, for clients and workers: HOST:PORT. It is closed while the node cannot serve, so that they try \
+            another node.
+            """, transform: HostPort.argument)
+    var clientAddress: HostPort?
+
     @Flag(name: .shortAndLong, help: "Start a new cluster with this node as its first.")
     var bootstrap = false
 
@@ -68,6 +75,9 @@ struct ServeCommand: ParsableCommand {
         if bootstrap, !peers.addresses.isEmpty {
             throw ValidationError("--bootstrap starts a new cluster and --peers joins one: give one of them.")
         }
+        if clientAddress == address, address.port != 0 {
+            throw ValidationError("--client-address is a second port: give it another one than --address.")
+        }
         if nodeID == 0 { throw ValidationError("--node-id is from 1.") }
         if !(1...86_400).contains(discoveryTimeout) {
             throw ValidationError("--discovery-timeout is from 1 to 86400 seconds.")
@@ -90,6 +100,7 @@ struct ServeCommand: ParsableCommand {
             address: address, dataDirectory: inMemory ? "/data" : dataDirectory, bootstrap: bootstrap,
             peers: peers.addresses, nodeID: nodeID.map { NodeID($0) }, advertisedAddress: advertiseAddress,
             discoveryTimeoutSeconds: discoveryTimeout, hostName: ProcessInfo.processInfo.hostName)
+        configuration.clientAddress = clientAddress
         configuration.repairsFromPeers = repairFromPeers
         http.apply(to: &configuration)
         outside.apply(to: &configuration)

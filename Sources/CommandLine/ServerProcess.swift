@@ -1,4 +1,5 @@
 import ArgumentParser
+import FoundationEssentials
 import Glibc
 import Logging
 import Raftoral
@@ -32,6 +33,7 @@ private enum ServerExit: Int32 {
 final class ServerProcess {
     private let loop: EventLoop
     private let settings: ServerSettings
+    private let supervisor: Supervisor?
     private var report = StartReport()
     private var node: RunningNode?
     private var exitCode: Int32 = 0
@@ -42,6 +44,7 @@ final class ServerProcess {
     private init(_ settings: ServerSettings, on loop: EventLoop) {
         self.settings = settings
         self.loop = loop
+        supervisor = Supervisor(environment: ProcessInfo.processInfo.environment, clock: loop.clock)
     }
 
     /// Returns once the node has ended.
@@ -88,6 +91,7 @@ final class ServerProcess {
                 workflows: { SampleWorkflows.register(in: &$0) })
             self.node = node
             try await announce(node)
+            supervisor?.didStart()
             // Once the first answers are out: parsing of flags, joining and recovery are over.
             _ = loop.clock.schedule(after: .seconds(1)) { ProcessMemory.release() }
         } catch {
@@ -102,15 +106,23 @@ final class ServerProcess {
             if let url = settings.configuration.pageURL(at: node.address, usesTLS: usesTLS) {
                 Logger(label: "raftoral").info("the page and the HTTP API are served", metadata: ["url": "\(url)"])
             }
+            let address = node.clientAddress.map {
+                ["0.0.0.0", "::"].contains($0.host) ? HostPort(host: node.address.host, port: $0.port) : $0
+            }
             return Logger(label: "raftoral").info(
-                "Temporal SDKs can connect", metadata: ["TEMPORAL_ADDRESS": "\(node.address)", "tls": "\(usesTLS)"])
+                "Temporal SDKs can connect",
+                metadata: ["TEMPORAL_ADDRESS": "\(address ?? node.address)", "tls": "\(usesTLS)"])
         }
         try await node.call { node throws(GRPCStatus) in try await node.beginDevelopment() }
         for line in banner(node) { Console.show(line) }
     }
 
     private func text(of error: any Error) -> String {
-        guard isForDevelopment, case NodeError.cannotBind(.addressInUse(let address)) = error else { return "\(error)" }
+        guard case NodeError.cannotBind(.addressInUse(let address)) = error else { return "\(error)" }
+        if address == settings.configuration.clientAddress {
+            return "\(error)".replacing("--address", with: "--client-address")
+        }
+        guard isForDevelopment else { return "\(error)" }
         return """
             Cannot bind \(address): the address is in use.
               • Perhaps another 'raftoral dev' or a Temporal server runs there: stop it, or choose another --port.
@@ -131,6 +143,7 @@ final class ServerProcess {
     private func stopGracefully() {
         if isStopping { leave(130) }
         isStopping = true
+        supervisor?.willStop()
         Console.out("🛑 Shutdown signal received, stopping gracefully...")
         guard let node else {
             // Still starting: nobody has been promised anything.
@@ -164,6 +177,7 @@ final class ServerProcess {
     }
 
     private func end() {
+        supervisor?.close()
         signals?.cancel()
         reloads?.cancel()
         loop.stop()

@@ -104,6 +104,7 @@ public final class Node {
     public var incarnation: Incarnation { cluster.node.incarnation }
     /// Where the other nodes reach this one.
     public var advertisedAddress: HostPort { cluster.node.address }
+    package var clientAddress: HostPort? { cluster.router.server.clientPort?.address }
     public var status: ClusterStatusResponse { cluster.status }
     /// The role in the group of the membership.
     public var role: NodeRole { cluster.role }

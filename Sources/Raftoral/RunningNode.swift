@@ -26,6 +26,8 @@ public final class RunningNode: WorkflowClient {
     public let clusterID: String
     /// Where the other nodes and clients reach it.
     public let address: HostPort
+    /// Where it listens for clients only, if it does (`NodeConfiguration.clientAddress`).
+    public let clientAddress: HostPort?
     /// That of its workflows.
     public let codec: (any PayloadCodec)?
     private let loop: EventLoop
@@ -45,6 +47,7 @@ public final class RunningNode: WorkflowClient {
         id = node.id
         clusterID = node.clusterID
         address = node.advertisedAddress
+        clientAddress = node.clientAddress
         self.loop = loop
         bound = LoopOwned(node, by: loop)
         adminAddress = admin?.address
@@ -135,6 +138,7 @@ public final class RunningNode: WorkflowClient {
                 node.context.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 admin?.node = node
                 security.warnIfOpen(configuration.address)
+                if let address = configuration.clientAddress { security.warnIfOpen(address) }
                 isRunning = true
                 return .success(RunningNode(node, admin, security, files, loop, logger, workflows.codec))
             } catch {

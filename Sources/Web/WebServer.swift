@@ -33,7 +33,8 @@ package final class WebServer {
         let configuration = node.configuration
         browsers = BrowserGuard(
             names: [configuration.address.host, node.address.host, configuration.hostName]
-                + [try? OutsideURL(configuration.advertisedURL ?? "").address.host].compactMap { $0 },
+                + [configuration.clientAddress?.host, try? OutsideURL(configuration.advertisedURL ?? "").address.host]
+                .compactMap { $0 },
             added: configuration.httpHosts)
     }
 

@@ -3,6 +3,7 @@ import RaftoralBase
 import RaftoralMessages
 import RaftoralRaft
 import RaftoralStorage
+import RaftoralTransport
 
 /// What a node has opened and recovered, and its cluster takes over.
 struct OpenedNode {
@@ -75,10 +76,20 @@ extension NodeStarter {
         }
         // Its disk may have failed, or the cluster removed it, before anybody could be told.
         if let reason = cluster.stopReason { throw reason }
+        openClientPort(of: node)
         report(.clusterInitialised)
         report(.listening(listener.address))
         report(.runtimeReady)
         return cluster
+    }
+
+    private func openClientPort(of node: NodeContext) {
+        guard let clientPort else { return }
+        clientPort.onFailure = { [weak node] in
+            node?.log(.error, "cannot listen on --client-address, and tries again", ["reason": "\($0)"])
+        }
+        let paths = Method.all.filter { $0.role == .peer }.map(\.path)
+        clientPort.serve(server, except: Set(paths))
     }
 
     private func groupStores(of groups: [RaftGroup]) throws(NodeError) -> FlatMap<GroupID, GroupStore> {

@@ -34,6 +34,7 @@ final class NodeStarter {
     let listener: any Listener
     let gate = Gate()
     let turns: NodeTurns
+    private(set) var clientPort: ClientPort?
     var openedLog: DurableLog?
     var openedStores: [GroupID: StateStore] = [:]
     var random: SeededRandom
@@ -100,6 +101,11 @@ final class NodeStarter {
 
     func start() async throws(NodeError) -> Cluster {
         let advertised = configuration.advertised(bound: listener.address)
+        if let address = configuration.clientAddress {
+            do { clientPort = try ClientPort(address, network: environment.network, clock: environment.clock) } catch {
+                throw .cannotBind(error)
+            }
+        }
         // A repair was interrupted after the cluster had let the node go.
         if dataDirectory.isRetired {
             guard !configuration.peers.isEmpty else {

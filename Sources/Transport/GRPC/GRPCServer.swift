@@ -27,11 +27,16 @@ public final class GRPCServer {
     /// While it is set, the server sends its clients away, and their calls fail with it (`Method.Dismissal`).
     package var dismissal: GRPCStatus? {
         didSet {
+            // First, so that a client that is sent away finds the port closed.
+            clientPort?.update()
             guard let dismissal, oldValue == nil else { return }
             for connection in connections { connection.dismiss(dismissal) }
             for connection in plainConnections { connection.dismiss(dismissal) }
         }
     }
+
+    package internal(set) var clientPort: ClientPort?
+    var takesClients: Bool { dismissal == nil && !isDraining }
 
     public internal(set) var openCallCount = 0
     public var connectionCount: Int { connections.count + plainConnections.count }
@@ -63,9 +68,11 @@ public final class GRPCServer {
 
     /// Takes over a connection that a listener accepted. When there are too many, one without calls makes room for it.
     /// Closed at once when there is none, or while draining.
-    public func accept(_ connection: any Connection) {
+    public func accept(_ connection: any Connection) { accept(connection, isAtClientPort: false) }
+
+    func accept(_ connection: any Connection, isAtClientPort: Bool) {
         guard !isDraining, connectionCount < context.limits.connectionCountMax || closeIdleConnection(),
-            serveHTTP != nil || startHTTP2(on: connection) != nil
+            serveHTTP != nil || startHTTP2(on: connection, isAtClientPort) != nil
         else {
             context.counters.refusedConnectionCount += 1
             return connection.close()
@@ -73,13 +80,15 @@ public final class GRPCServer {
         context.counters.acceptedConnectionCount += 1
         guard serveHTTP != nil else { return }
         let accepted = HTTP1Connection(connection, server: self)
+        accepted.isAtClientPort = isAtClientPort
         accepted.index = plainConnections.count
         plainConnections.append(accepted)
         connection.handler = accepted
     }
 
-    private func startHTTP2(on connection: any Connection) -> ServerConnection? {
+    private func startHTTP2(on connection: any Connection, _ isAtClientPort: Bool) -> ServerConnection? {
         guard let accepted = try? ServerConnection(connection, server: self) else { return nil }
+        accepted.isAtClientPort = isAtClientPort
         accepted.index = connections.count
         connections.append(accepted)
         connection.handler = accepted
@@ -88,11 +97,11 @@ public final class GRPCServer {
 
     /// - Parameter bytes: all that the connection has read.
     func continueAsHTTP2(_ plain: HTTP1Connection, after bytes: UnsafeRawBufferPointer) {
-        let connection = startHTTP2(on: plain.transport)
+        let connection = startHTTP2(on: plain.transport, plain.isAtClientPort)
         remove(plain)
         guard let connection else { return plain.transport.close() }
         connection.connectionDidRead(bytes)
-        if isDraining, connection.phase != .closed { connection.startDrain() }
+        if isDraining || plain.isAtClientPort && !takesClients, connection.phase != .closed { connection.startDrain() }
     }
 
     /// An answer found no room beside what waits to be taken. Whoever takes nothing from now on has to go, so that
@@ -163,6 +172,7 @@ public final class GRPCServer {
             completion()
         }
         isDraining = true
+        clientPort?.update()
         for connection in connections { connection.startDrain() }
         for connection in plainConnections { connection.startDrain() }
         if connectionCount == 0 { return drained() }
@@ -170,6 +180,13 @@ public final class GRPCServer {
         if let drainTimer { context.timers.remove(drainTimer) }
         drainTimer = timer
         context.timers.set(timer, at: context.clock.now + grace)
+    }
+
+    /// Fails the open calls of these paths.
+    package func cancelCalls(with status: GRPCStatus, where isMeant: (_ path: String) -> Bool) {
+        for connection in connections {
+            for case let call as ServerCall in connection.streams where isMeant(call.route.path) { call.cancel(status) }
+        }
     }
 
     private func cut() {

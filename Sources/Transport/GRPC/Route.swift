@@ -24,6 +24,8 @@ final class Route {
     let kind: Kind
     let metrics = RouteMetrics()
     var policy = RoutePolicy()
+    /// The `ClientPort` refuses its calls.
+    var isOnlyForNodes = false
     fileprivate let bytes: [UInt8]
 
     /// How long a stream lives says nothing of how fast it is.

@@ -14,6 +14,7 @@ final class ServerConnection: HTTP2Connection {
     /// It has carried a call of a client, as opposed to one of a node or an operator.
     private var isOfClient = false
     private var isCallerProbed = false
+    var isAtClientPort = false
     /// The place in the server's table; the server's alone to write.
     var index = 0
     /// What the caller had taken at the last look for stalled output, if something was waiting.
@@ -76,6 +77,10 @@ final class ServerConnection: HTTP2Connection {
         }
         guard let route = headers.pointee.route else {
             return refuse(streamID, isEnd, GRPCStatus(.unimplemented, "unknown method \(headers.pointee.shownPath)"))
+        }
+        if isAtClientPort, route.isOnlyForNodes {
+            let reason = "this port is for clients, and \(route.path) is for nodes: call the node's --address"
+            return refuse(streamID, isEnd, GRPCStatus(.unimplemented, reason))
         }
         if let authorize = server.authorize, let refusal = authorize(caller(of: route)) {
             route.metrics.startedCount += 1
@@ -176,7 +181,7 @@ final class ServerConnection: HTTP2Connection {
     /// Makes a client connect again. The GOAWAY goes first, so that it repeats its failed calls on the new connection.
     func dismiss(_ status: GRPCStatus) {
         for case let stream as HTTP2Exchange in streams { stream.exchange?.dismiss(status) }
-        guard isOfClient else { return }
+        guard isOfClient || isAtClientPort else { return }
         sendAway()
         for case let call as ServerCall in streams where call.route.policy.dismissal == .fails { call.cancel(status) }
     }

@@ -34,6 +34,7 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
     /// What was unsent at the last look for stalled output.
     private var unsentByteCountMark = 0
     var timerIndex = -1
+    var isAtClientPort = false
     /// The place in the server's table; the server's alone to write.
     var index = 0
 
@@ -46,6 +47,8 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
 
     /// Nothing is lost that the caller could not send again.
     var isIdle: Bool { phase == .undecided || phase == .idle || phase == .head }
+
+    private var isUnwanted: Bool { isAtClientPort ? !server.takesClients : server.isDraining }
 
     // MARK: Bytes in
 
@@ -159,7 +162,7 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
 
     func send(_ response: HTTPResponse) {
         guard phase != .closing, phase != .closed else { return }
-        let keepsAlive = framing.keepsAlive && isRequestRead && !server.isDraining
+        let keepsAlive = framing.keepsAlive && isRequestRead && !isUnwanted
         endExchange()
         let reason = String(cString: http_status_str(http_status(UInt32(response.status))))
         var head = "HTTP/1.1 \(response.status) \(reason)\r\n"
@@ -194,7 +197,7 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
         guard phase == .sending, transport.bufferedByteCount == 0 else { return }
         phase = .idle
         wake(after: Self.idleMillisecondsMax)
-        if server.isDraining { startDrain() } else { advance() }
+        if isUnwanted { startDrain() } else { advance() }
     }
 
     func markOutput() { unsentByteCountMark = transport.bufferedByteCount }
@@ -233,7 +236,10 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
     /// A request that has begun is served; its answer ends the connection.
     func startDrain() { if phase == .idle { abort() } }
 
-    func dismiss(_ status: GRPCStatus) { exchange?.dismiss(status) }
+    func dismiss(_ status: GRPCStatus) {
+        exchange?.dismiss(status)
+        if isAtClientPort { startDrain() }
+    }
 
     func abort() {
         guard phase != .closed else { return }

@@ -16,12 +16,12 @@ extension WorkflowCommands {
             let run = try await client.resolve(run, of: id, in: scope.namespace)
             do throws(ClientFailure) {
                 _ = try await client.call(
-                    DeleteWorkflowRequest(workflowID: id, runID: run, namespace: scope.namespace), kind: .write)
+                    DeleteWorkflowRequest(workflowID: id, runID: run.id, namespace: scope.namespace), kind: .write)
             } catch {
                 // The run was there a moment ago, so this answers a repetition of the call.
-                guard error.exit == .notFound, self.run == nil else { throw error }
+                guard error.exit == .notFound, self.run == nil || !run.uuid.isEmpty else { throw error }
             }
-            Console.answer(options.output, ["workflowID": id, "runID": "\(run)"], "✓ \(id), run \(run) is deleted")
+            Console.answer(options.output, run.json(with: ["workflowID": id]), "✓ \(id), run \(run) is deleted")
         }
     }
 }

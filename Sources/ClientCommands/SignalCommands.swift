@@ -13,7 +13,7 @@ extension WorkflowCommands {
         @OptionGroup var scope: NamespaceOption
         @Argument(help: "The workflow's id.") var id: String
         @Argument(help: "The signal's name.") var name: String
-        @Option(parsing: .unconditional, help: "The value, as JSON. (default: null)") var value: String?
+        @Option(parsing: .unconditional, help: "The value, as JSON. Default: no argument.") var value: String?
         @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
         @Option(help: "An id for this signal. A repetition with the same one has no effect.") var requestID: String = ""
 
@@ -24,8 +24,8 @@ extension WorkflowCommands {
             _ = try await client.call(
                 WorkflowServicePath.signal,
                 SignalWorkflowRequest(
-                    workflowID: id, runID: try parseRun(run), name: name,
-                    value: Payload(data: Array(value.text.utf8)),
+                    workflowID: id, runID: try await client.shortID(run, of: id, in: scope.namespace), name: name,
+                    value: self.value == nil ? nil : Payload(data: Array(value.text.utf8)),
                     requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace),
                 SignalWorkflowResponse.self, kind: .write)
             Console.answer(options.output, ["workflowID": id, "signal": name], "✓ \(id) has the signal '\(name)'")
@@ -47,7 +47,8 @@ extension WorkflowCommands {
             _ = try await client.call(
                 WorkflowServicePath.cancel,
                 CancelWorkflowRequest(
-                    workflowID: id, runID: try parseRun(run), reason: reason, namespace: scope.namespace),
+                    workflowID: id, runID: try await client.shortID(run, of: id, in: scope.namespace), reason: reason,
+                    namespace: scope.namespace),
                 CancelWorkflowResponse.self, kind: .write)
             Console.answer(options.output, ["workflowID": id], "✓ \(id) is asked to end")
         }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftoralBase
 import RaftoralMessages
 
 extension WorkflowCommands {
@@ -16,17 +17,19 @@ extension WorkflowCommands {
         @Option(help: "Stored with the run, as its failure.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let run = try await client.resolve(run, of: id, in: scope.namespace)
+            var run = self.run.flatMap(RunID.init)
+            if run == nil { run = try await client.resolve(self.run, of: id, in: scope.namespace).id }
             let answer = try await client.call(
                 WorkflowServicePath.terminate,
                 TerminateWorkflowRequest(workflowID: id, runID: run, reason: reason, namespace: scope.namespace),
                 TerminateWorkflowResponse.self, kind: .write)
+            let names = RunNames(id: answer.runID, uuid: answer.runUUID)
             switch options.output {
             case .json:
-                Console.json(["workflowID": id, "runID": "\(answer.runID)", "status": "\(answer.status)"])
+                Console.json(names.json(with: ["workflowID": id, "status": "\(answer.status)"]))
             case .table:
                 let wasOver = answer.status == .terminated ? "" : "had ended before: "
-                Console.show("\(id), run \(answer.runID): \(wasOver)\(answer.status)")
+                Console.show("\(id), run \(names): \(wasOver)\(answer.status)")
             }
         }
     }

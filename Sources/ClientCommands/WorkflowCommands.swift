@@ -51,14 +51,15 @@ package enum WorkflowCommands {
                     workflowID: id, type: type, version: typeVersion, input: Payload(data: Array(input.text.utf8)),
                     requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace),
                 StartWorkflowResponse.self, kind: .write)
+            let run = RunNames(id: started.runID, uuid: started.runUUID)
             if wait {
-                if options.output == .table { Console.show("▶ \(started.workflowID), run \(started.runID)") }
-                return try await client.printResult(of: started.workflowID, run: started.runID, in: scope.namespace)
+                if options.output == .table { Console.show("▶ \(started.workflowID), run \(run)") }
+                return try await client.printResult(of: started.workflowID, run: run, in: scope.namespace)
             }
             switch options.output {
             case .json:
-                Console.json(["workflowID": started.workflowID, "runID": started.runID.description])
-            case .table: Console.show("▶ \(started.workflowID), run \(started.runID)")
+                Console.json(run.json(with: ["workflowID": started.workflowID]))
+            case .table: Console.show("▶ \(started.workflowID), run \(run)")
             }
         }
     }
@@ -73,7 +74,8 @@ package enum WorkflowCommands {
         @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            try await client.printResult(of: id, run: try parseRun(run), in: scope.namespace)
+            let names = run == nil ? nil : try await client.resolve(run, of: id, in: scope.namespace)
+            try await client.printResult(of: id, run: names, in: scope.namespace)
         }
     }
 
@@ -86,10 +88,7 @@ package enum WorkflowCommands {
         @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let answer = try await client.call(
-                WorkflowServicePath.describe,
-                DescribeWorkflowRequest(workflowID: id, runID: try parseRun(run), namespace: scope.namespace),
-                DescribeWorkflowResponse.self)
+            let answer = try await client.describe(run, of: id, in: scope.namespace)
             let waits = await client.waits(of: [answer.summary], in: scope.namespace)
             switch options.output {
             case .json: Console.json(WorkflowView(answer, waits[answer.summary]))
@@ -99,9 +98,10 @@ package enum WorkflowCommands {
 
         private func show(_ answer: DescribeWorkflowResponse, _ waits: Waits) {
             let summary = answer.summary
-            Console.show("\(summary.workflowID), run \(summary.runID): \(summary.type) v\(summary.version)")
-            Console.show(
-                "status \(waits.status(of: summary)), owner node \(summary.ownerNodeID), epoch \(summary.epoch)")
+            Console.show("\(summary.workflowID), run \(summary.names): \(summary.title)")
+            let queue = summary.taskQueue.isEmpty ? "" : ", task queue \(summary.taskQueue)"
+            let place = summary.isSwift ? ", owner node \(summary.ownerNodeID), epoch \(summary.epoch)" : queue
+            Console.show("status \(waits.status(of: summary))\(place)")
             if !summary.stalled.isEmpty { Console.show("stalled: \(summary.stalled)") }
             let end =
                 summary.status.isEnded ? ", took \(age(summary.startedMilliseconds, summary.endedMilliseconds))" : ""
@@ -113,18 +113,29 @@ package enum WorkflowCommands {
                 }
             }
             if let trace = answer.trace { Console.show("trace \(trace.traceID), started by span \(trace.parentID)") }
-            Console.show("input \(answer.input.map(payloadText) ?? "-")")
+            let arguments = answer.arguments.map(payloadText)
+            Console.show("input \(arguments.isEmpty ? "-" : arguments.joined(separator: ", "))")
             if summary.status.isEnded {
                 Console.show(
                     answer.failure.isEmpty
                         ? "result \(answer.result.map(payloadText) ?? "-")" : "failure \(answer.failure)")
             }
+            if !answer.nextIdempotencyKey.isEmpty {
+                Console.show("idempotency key of the first step without a result: \(answer.nextIdempotencyKey)")
+            }
+            guard !answer.checkpoints.isEmpty else { return }
             Console.show("")
+            guard summary.isSwift else {
+                return Console.table(
+                    ["EVENT", "PENDING", "NAME", "ATTEMPT"],
+                    answer.checkpoints.map { ["\($0.position)", $0.kind, $0.key, "\($0.attempt)"] })
+            }
             Console.table(
-                ["POSITION", "KIND", "KEY", "EPOCH", "ATTEMPT", "LOG INDEX", "VALUE"],
+                ["POSITION", "KIND", "KEY", "EPOCH", "ATTEMPT", "LOG INDEX", "IDEMPOTENCY KEY", "VALUE"],
                 answer.checkpoints.map {
                     [
                         "\($0.position)", $0.kind, $0.key, "\($0.epoch)", "\($0.attempt)", "\($0.logIndex)",
+                        $0.idempotencyKey.isEmpty ? "-" : $0.idempotencyKey,
                         $0.failure.isEmpty ? $0.value.map(payloadText) ?? "-" : "✗ \($0.failure)",
                     ]
                 })
@@ -164,8 +175,8 @@ package enum WorkflowCommands {
                 ["WORKFLOW", "RUN", "TYPE", "STATUS", "OWNER", "STEPS", "AGE", "WAITS FOR"],
                 answer.workflows.map {
                     [
-                        $0.workflowID, "\($0.runID)", "\($0.type) v\($0.version)", waits.status(of: $0),
-                        "\($0.ownerNodeID)",
+                        $0.workflowID, "\($0.names)", $0.title, waits.status(of: $0),
+                        $0.isSwift ? "\($0.ownerNodeID)" : "-",
                         "\($0.checkpointCount)", age($0.startedMilliseconds, waits.nowMilliseconds),
                         waits[$0].map(waits.text) ?? "",
                     ]
@@ -190,22 +201,10 @@ extension WorkflowStatus: ExpressibleByArgument {
     public static var allValueDescriptions: [String: String] { [:] }
 }
 
-func parseRun(_ text: String?) throws(ClientFailure) -> RunID? {
-    guard let text else { return nil }
-    guard let run = RunID(text) else { throw ClientFailure("'\(text)' is not a run id such as 1-4711") }
-    return run
-}
-
 extension ClusterClient {
-    /// The given run, or the newest one by its own id: the repetition of a call must not hit a newer run.
-    func resolve(_ run: String?, of workflow: String, in namespace: String) async throws(ClientFailure) -> RunID {
-        if let run = try parseRun(run) { return run }
-        return try await call(DescribeWorkflowRequest(workflowID: workflow, namespace: namespace)).summary.runID
-    }
-
     /// Prints how the run ended; a run that did not complete makes the command fail.
-    func printResult(of workflow: String, run: RunID?, in namespace: String) async throws(ClientFailure) {
-        let answer = try await result(of: workflow, run: run, in: namespace)
+    func printResult(of workflow: String, run: RunNames?, in namespace: String) async throws(ClientFailure) {
+        let answer = try await result(of: workflow, run: run?.id, in: namespace)
         if options.output == .json {
             Console.json(ResultView(answer, workflow: workflow, run: run))
         } else if answer.status == .completed {

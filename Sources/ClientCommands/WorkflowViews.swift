@@ -6,14 +6,16 @@ import RaftoralMessages
 struct ResultView: Encodable {
     var workflowID: String
     var runID: String?
+    var runUUID: String?
     var status: String
     var result: String?
     var resultJSON: EmbeddedJSON?
     var failure: String?
 
-    init(_ answer: GetWorkflowResultResponse, workflow: String, run: RunID?) {
+    init(_ answer: GetWorkflowResultResponse, workflow: String, run: RunNames?) {
         workflowID = workflow
-        runID = run?.description
+        runID = run?.id.description
+        runUUID = run?.uuid
         status = "\(answer.status)"
         result = answer.result.map(payloadText)
         resultJSON = EmbeddedJSON(answer.result)
@@ -29,6 +31,8 @@ struct ListView: Encodable {
 struct SummaryView: Encodable {
     var workflowID: String
     var runID: String
+    var runUUID: String
+    var taskQueue: String?
     var type: String
     var version: UInt32
     var status: String
@@ -44,6 +48,8 @@ struct SummaryView: Encodable {
         self.wait = wait.map(WaitView.init)
         workflowID = summary.workflowID
         runID = summary.runID.description
+        runUUID = summary.runUUID
+        taskQueue = summary.taskQueue.isEmpty ? nil : summary.taskQueue
         type = summary.type
         version = summary.version
         status = "\(summary.status)"
@@ -68,11 +74,15 @@ struct WorkflowView: Encodable {
         var attempt: UInt32
         var logIndex: UInt64
         var isPending: Bool
+        var idempotencyKey: String?
     }
 
     var summary: SummaryView
     var input: String?
     var inputJSON: EmbeddedJSON?
+    var arguments: [String]
+    var argumentsJSON: [EmbeddedJSON?]
+    var nextIdempotencyKey: String?
     var result: String?
     var resultJSON: EmbeddedJSON?
     var failure: String
@@ -86,6 +96,9 @@ struct WorkflowView: Encodable {
         summary = SummaryView(answer.summary, wait)
         input = answer.input.map(payloadText)
         inputJSON = EmbeddedJSON(answer.input)
+        arguments = answer.arguments.map(payloadText)
+        argumentsJSON = answer.arguments.map { EmbeddedJSON($0) }
+        nextIdempotencyKey = answer.nextIdempotencyKey.isEmpty ? nil : answer.nextIdempotencyKey
         result = answer.result.map(payloadText)
         resultJSON = EmbeddedJSON(answer.result)
         failure = answer.failure
@@ -97,9 +110,24 @@ struct WorkflowView: Encodable {
             Checkpoint(
                 position: $0.position, kind: $0.kind, key: $0.key, value: $0.value.map(payloadText),
                 valueJSON: EmbeddedJSON($0.value), failure: $0.failure, epoch: $0.epoch.rawValue, attempt: $0.attempt,
-                logIndex: $0.logIndex.rawValue, isPending: $0.isPending)
+                logIndex: $0.logIndex.rawValue, isPending: $0.isPending,
+                idempotencyKey: $0.idempotencyKey.isEmpty ? nil : $0.idempotencyKey)
         }
     }
+}
+
+extension DescribeWorkflowResponse {
+    /// The input of a run without arguments is empty.
+    var arguments: [Payload] {
+        guard let input, !input.data.isEmpty || !furtherArguments.isEmpty else { return [] }
+        return [input] + furtherArguments
+    }
+}
+
+extension WorkflowSummary {
+    /// Only Swift workflows have an owner, a version and epochs.
+    var isSwift: Bool { ownerNodeID != .none }
+    var title: String { isSwift ? "\(type) v\(version)" : type }
 }
 
 func payloadText(_ payload: Payload) -> String {

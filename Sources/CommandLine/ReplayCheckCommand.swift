@@ -52,14 +52,15 @@ extension WorkflowCommand {
 }
 
 private struct ReplayView: Encodable {
-    struct Divergence: Encodable { var workflowID, runID, type, reason: String }
+    struct Divergence: Encodable { var workflowID, runID, runUUID, type, reason: String }
     var checkedCount: Int
     var divergences: [Divergence]
 
     init(_ report: ReplayReport) {
         checkedCount = report.checkedCount
         divergences = report.divergences.map {
-            Divergence(workflowID: $0.workflowID, runID: "\($0.runID)", type: $0.type, reason: $0.reason)
+            Divergence(
+                workflowID: $0.workflowID, runID: "\($0.runID)", runUUID: $0.runUUID, type: $0.type, reason: $0.reason)
         }
     }
 }

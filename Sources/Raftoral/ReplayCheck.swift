@@ -8,6 +8,7 @@ public struct ReplayReport: Sendable {
     public struct Divergence: Sendable, CustomStringConvertible {
         public var workflowID: String
         public var runID: RunID
+        public var runUUID: String
         public var type: String
         public var version: UInt32
         public var reason: String
@@ -78,7 +79,8 @@ extension ReplayReport {
                 guard let reason = try await check(history) else { continue }
                 divergences.append(
                     Divergence(
-                        workflowID: run.workflowID, runID: run.runID, type: run.type, version: run.version,
+                        workflowID: run.workflowID, runID: run.runID, runUUID: run.runUUID, type: run.type,
+                        version: run.version,
                         reason: reason))
             }
             page = checkedCount < limit ? answer.nextPageToken : ""

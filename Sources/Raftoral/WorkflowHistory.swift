@@ -56,7 +56,7 @@ public struct WorkflowHistory: Sendable {
             workflowID: workflowID, type: type, version: version, input: description.input ?? Payload(data: []),
             trace: description.trace)
         let replay = RunReplay(
-            start, as: runID, records: records, status: description.summary.status,
+            start, as: runID, uuid: description.summary.runUUID, records: records, status: description.summary.status,
             cancelIndex: description.cancelLogIndex, cancelReason: description.cancelReason, with: registry,
             on: executor, clock)
         let outcome = await executor.outcome { completion in
@@ -86,6 +86,7 @@ private struct Recorded: Decodable {
     struct Summary: Decodable {
         var workflowID: String
         var runID: String
+        var runUUID: String?
         var type: String
         var version: UInt32
         var status: String
@@ -116,7 +117,7 @@ private struct Recorded: Decodable {
             return DescribeWorkflowResponse(
                 summary: WorkflowSummary(
                     workflowID: summary.workflowID, runID: run, type: summary.type, version: summary.version,
-                    status: status),
+                    status: status, runUUID: summary.runUUID ?? ""),
                 input: input.map { Payload(data: Array($0.utf8)) },
                 checkpoints: checkpoints.map {
                     CheckpointSummary(

@@ -25,12 +25,14 @@ package final class RunReplay: FunctionRuns {
 
     /// - Parameter start: its owner does not matter.
     package init(
-        _ start: Command.Start, as id: RunID, records: [HistoryEvent], status: WorkflowStatus, cancelIndex: LogIndex,
+        _ start: Command.Start, as id: RunID, uuid: String = "", records: [HistoryEvent], status: WorkflowStatus,
+        cancelIndex: LogIndex,
         cancelReason: String, with registry: WorkflowRegistry, on loop: any LoopExecutor, _ clock: any Clock
     ) {
         var start = start
         (start.owner, start.ownerIncarnation) = (Self.owner, Self.incarnation)
         run = WorkflowRun(start, ApplyContext(group: id.group, index: id.index, timeMilliseconds: 0))
+        run.uuid = uuid
         for record in records { run.insert(record) }
         (run.cancelIndex, run.cancelReason) = (cancelIndex, cancelReason)
         recordedStatus = status

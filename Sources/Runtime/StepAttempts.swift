@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralModel
 
 /// How often and at what pace a step is tried. The pauses are not durable: a new owner begins with the first attempt.
 public struct RetryPolicy: Equatable, Sendable {
@@ -69,14 +70,19 @@ extension Duration {
 /// Names one attempt of one step, for use as an idempotency key in other systems.
 ///
 /// The description is the same for all attempts of the step by any owner, which is what makes a charge or a booking
-/// happen once; `attemptDescription` differs between attempts.
+/// happen once; `attemptDescription` differs between attempts. The description has at most 36 characters, and no step of
+/// another run has it, in any cluster.
 public struct StepToken: Hashable, Sendable, CustomStringConvertible {
-    public var run: RunID
+    var keys: StepKeys
+    public var run: RunID {
+        get { keys.run }
+        set { keys.run = newValue }
+    }
     public var position: UInt32
     public var epoch: Epoch
     /// From 1 in each epoch.
     public var attempt: UInt32
 
-    public var description: String { "\(run)-\(position)" }
-    public var attemptDescription: String { "\(run)-\(position)-\(epoch)-\(attempt)" }
+    public var description: String { keys[position] }
+    public var attemptDescription: String { "\(description)-\(epoch)-\(attempt)" }
 }

@@ -5,6 +5,7 @@ package struct TracedStep: Sendable {
     package var name: String
     package var workflowID: String
     package var workflowType: String
+    package var runUUID: String
     package var token: StepToken
     /// Of the call that started the run.
     package var trace: TraceContext?
@@ -33,7 +34,8 @@ extension RunExecution {
     ) async throws -> Payload {
         guard let tracer = StepTracing.tracer else { return try await perform(body, token, of: name, on: target) }
         let step = TracedStep(
-            name: name, workflowID: run.workflowID, workflowType: run.type, token: token, trace: run.trace)
+            name: name, workflowID: run.workflowID, workflowType: run.type, runUUID: run.uuid, token: token,
+            trace: run.trace)
         return try await perform(
             { token in try await tracer.trace(step) { try await body(token) } }, token, of: name, on: target)
     }

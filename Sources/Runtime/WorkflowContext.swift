@@ -13,7 +13,10 @@ import RaftoralModel
 /// Calls throw `CancellationError` once the run belongs to another node, is asked to end, or its task is cancelled; let it pass.
 // Unchecked: it has a subclass, and nothing that changes.
 public class WorkflowContext: @unchecked Sendable {
+    /// Unique only within this cluster, and only until a restore: give other systems `runUUID`, or the token of a step.
     public let runID: RunID
+    /// The run's id in the command line, the web UI and Temporal's API.
+    public let runUUID: String
     public let workflowID: String
     public let workflowType: String
     public let version: UInt32
@@ -28,6 +31,7 @@ public class WorkflowContext: @unchecked Sendable {
     init(_ execution: RunExecution) {
         bodyExecutor = .eventLoop
         runID = execution.id
+        runUUID = execution.run.uuid
         workflowID = execution.run.workflowID
         workflowType = execution.run.type
         version = execution.run.version
@@ -39,6 +43,7 @@ public class WorkflowContext: @unchecked Sendable {
     /// Of the same run.
     init(_ other: WorkflowContext, bodyExecutor: StepExecutor) {
         runID = other.runID
+        runUUID = other.runUUID
         workflowID = other.workflowID
         workflowType = other.workflowType
         version = other.version
@@ -278,7 +283,7 @@ public class WorkflowContext: @unchecked Sendable {
         of name: String, _ retry: RetryPolicy, _ execution: RunExecution, _ position: UInt32,
         _ perform: (StepToken) async throws -> Payload
     ) async throws -> Outcome {
-        var token = StepToken(run: execution.id, position: position, epoch: execution.epoch, attempt: 1)
+        var token = StepToken(keys: StepKeys(execution.run), position: position, epoch: execution.epoch, attempt: 1)
         let beginning = execution.runtime.clock.now
         execution.openBodyCount += 1
         var isReported = false

@@ -38,6 +38,7 @@ private struct SpanTracer: StepTracer {
             span.attributes["workflow.id"] = step.workflowID
             span.attributes["workflow.type"] = step.workflowType
             span.attributes["workflow.run"] = "\(step.token.run)"
+            span.attributes["workflow.run_uuid"] = step.runUUID
             span.attributes["workflow.attempt"] = Int64(step.token.attempt)
             return try await body()
         }

@@ -35,11 +35,11 @@ def test_any_node_ends_a_run_and_tells_who_waits(cluster):
 
 
 def test_the_command_line_ends_a_run_once(processes, cluster):
-    run = start(cluster[0], "by-hand").run_id
+    run = start(cluster[0], "by-hand")
     code, out, err = terminate(processes, cluster[1], "by-hand", "--reason", "wrong input")
-    assert (code, out) == (0, f"by-hand, run {run}: terminated\n"), err
+    assert (code, out) == (0, f"by-hand, run {run.run_uuid}: terminated\n"), err
     again = terminate(processes, cluster[2], "by-hand", "--output", "json")
-    assert json.loads(again[1]) == {"workflowID": "by-hand", "runID": run, "status": "terminated"}
+    assert json.loads(again[1]) == {"workflowID": "by-hand", "runID": run.run_id, "runUUID": run.run_uuid, "status": "terminated"}
     described = cluster[2].workflows.DescribeWorkflow(pb.DescribeWorkflowRequest(workflow_id="by-hand"), timeout=60)
     assert described.failure == "wrong input"
 

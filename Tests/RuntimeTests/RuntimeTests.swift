@@ -111,8 +111,9 @@ final class RuntimeTests: XCTestCase {
         let cluster = TestCluster(registry: registry)
         let run = try cluster.startRun("retry")
         cluster.run()
-        XCTAssertEqual(try cluster.outcome(run), #"completed "1-1-0""#)
-        XCTAssertEqual(ledger.all, ["1-1-0-1-1", "1-1-0-1-2", "1-1-0-1-3"])
+        let key = StepKeys(try cluster.run(run))[0]
+        XCTAssertEqual(try cluster.outcome(run), #"completed "\#(key)""#)
+        XCTAssertEqual(ledger.all, ["\(key)-1-1", "\(key)-1-2", "\(key)-1-3"])
         XCTAssertEqual(cluster.clock.now, .milliseconds(300))
         XCTAssertEqual(try cluster.run(run).records[0].attempt, 3)
     }

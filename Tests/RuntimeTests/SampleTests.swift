@@ -72,10 +72,11 @@ final class SampleTests: XCTestCase {
         cluster.crash(1)
         try cluster.changeOwner(run, to: 3)
         cluster.run()
+        let keys = StepKeys(try cluster.run(run))
         XCTAssertEqual(
             try cluster.outcome(run),
-            #"completed {"orderID":"o1","payment":"payment-1-1-2","reservation":"reservation-1-1-1","#
-                + #""shipment":"shipment-1-1-4","status":"shipped"}"#)
+            #"completed {"orderID":"o1","payment":"payment-\#(keys[2])","reservation":"reservation-\#(keys[1])","#
+                + #""shipment":"shipment-\#(keys[4])","status":"shipped"}"#)
     }
 
     func test_anOrderWhosePaymentFailsReleasesItsItems() throws {

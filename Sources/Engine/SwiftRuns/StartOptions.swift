@@ -84,6 +84,13 @@ extension Execution {
         request.memo?.fields.compactMapValues { (try? Temporal.Payload(decoding: $0)).map { Payload($0) } } ?? [:]
     }
 
+    /// The arguments of its start after the first one.
+    package var furtherArguments: [Payload] {
+        guard !isFunction, case .workflowExecutionStartedEventAttributes(let start)? = history.event(1)?.attributes
+        else { return [] }
+        return (try? Temporal.Payloads(decoding: start.input))?.payloads.dropFirst().map { Payload($0) } ?? []
+    }
+
     package var searchAttributes: [String: Payload] {
         request.searchAttributes?.indexedFields.mapValues { Payload($0) } ?? [:]
     }

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralStorage
 import RaftoralWorkflows
 
@@ -69,6 +70,8 @@ extension Term.Subject {
     fileprivate var sql: SQL {
         switch self {
         case .column(.close, .isSet): return "r.status != 1"
+        case .column(let column, let test) where [.runID, .parentRunID, .rootRunID].contains(column):
+            return test.sql(runID: column.sql)
         case .column(let column, let test): return test.sql(column.sql)
         case .waits: return "r.status = 1"
         case .wait(let condition):
@@ -86,6 +89,18 @@ extension Term.Subject {
 }
 
 extension Test {
+    /// As `sql`, for a column of UUIDs. A short run id, such as `1-49`, stands for the UUID of that run.
+    func sql(runID column: SQL) -> SQL {
+        guard case .oneOf(let values) = self else { return sql(column) }
+        let uuids = values.map { value -> SQL in
+            guard case .text(let text) = value, let run = RunID(text), run.group == .firstWorkflows else {
+                return "\(value)"
+            }
+            return "coalesce((SELECT run_id FROM run_states WHERE run = \(Int64(clamping: run.index.rawValue))), '-')"
+        }
+        return "\(column) IN (\(uuids, separator: ", "))"
+    }
+
     /// Binds closer than AND and NOT.
     func sql(_ value: SQL) -> SQL {
         switch self {

@@ -8,9 +8,9 @@ import RaftoralTemporalMessages
 extension WorkflowService {
     /// As `find`, but gives `body` the newest run of the chain.
     func findCurrent(
-        _ workflowID: String, _ runID: RunID?, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void
+        _ request: any RunRequest, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void
     ) {
-        find(workflowID, runID, call) { follow($0, call, body) }
+        find(request, call) { follow($0, call, body) }
     }
 
     /// Gives `body` the newest run of the chain: this one, unless it has continued.

@@ -14,18 +14,18 @@ extension WorkflowService {
         guard accept(texts, request.value, call) else { return }
         func send(to run: Execution) {
             let signal = Temporal.SignalWorkflowExecutionRequest(
-                workflowExecution: run.execution, signalName: request.name, input: (request.value ?? .null).list,
+                workflowExecution: run.execution, signalName: request.name, input: run.arguments(request.value),
                 identity: "raftoral", requestID: request.requestID)
             propose(.signal(.init(request: signal)), to: run, call, again: send) {
                 call.respond(SignalWorkflowResponse())
             }
         }
-        findCurrent(request.workflowID, request.runID, call, send)
+        findCurrent(request, call, send)
     }
 
     func cancel(_ call: any ServiceCall, _ request: CancelWorkflowRequest) {
         guard accept([request.reason], nil, call) else { return }
-        findCurrent(request.workflowID, request.runID, call) { run in
+        findCurrent(request, call) { run in
             var cancel = Temporal.RequestCancelWorkflowExecutionRequest(
                 workflowExecution: run.execution, identity: "raftoral", reason: request.reason)
             // The run may continue as new before the command is applied.
@@ -36,7 +36,7 @@ extension WorkflowService {
     }
 
     func delete(_ call: any ServiceCall, _ request: DeleteWorkflowRequest) {
-        find(request.workflowID, request.runID, call) { run in
+        find(request, call) { run in
             workflows.execute(.delete(.init(execution: run.execution)), in: namespace, for: call) { _ in
                 DeleteWorkflowResponse()
             }
@@ -44,9 +44,11 @@ extension WorkflowService {
     }
 
     func terminate(_ call: any ServiceCall, _ request: TerminateWorkflowRequest) {
-        findCurrent(request.workflowID, request.runID, call) { run in
+        findCurrent(request, call) { run in
             func respond(_ run: Execution) {
-                call.respond(TerminateWorkflowResponse(runID: run.id, status: run.state.status.workflowStatus))
+                call.respond(
+                    TerminateWorkflowResponse(
+                        runID: run.id, status: run.state.status.workflowStatus, runUUID: run.state.runID))
             }
             guard run.isRunning else { return respond(run) }
             let reason = request.reason.replacing("\0", with: "\u{FFFD}")
@@ -62,7 +64,7 @@ extension WorkflowService {
                 if case .failure(let failure) = result { return call.fail(failure) }
                 // The run may have ended otherwise meanwhile, or have continued as new.
                 runs.find(.index(run.id.index), in: namespace, for: call) { ended in
-                    let goesOn = ended.isRunning || ended.hasContinued || request.runID == nil && ended.nextRunID != nil
+                    let goesOn = ended.isRunning || ended.hasContinued || !request.namesRun && ended.nextRunID != nil
                     if !goesOn { respond(ended) } else if !call.isCancelled { terminate(call, request) }
                 }
             }
@@ -71,7 +73,7 @@ extension WorkflowService {
 
     func query(_ call: any ServiceCall, _ request: QueryWorkflowRequest) {
         guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the query's name is empty") }
-        findCurrent(request.workflowID, request.runID, call) { run in
+        findCurrent(request, call) { run in
             guard let function = run.function else {
                 return call.fail(
                     .failedPrecondition,
@@ -94,8 +96,8 @@ extension WorkflowService {
                 .invalidArgument, "the update's name and request_id may have at most \(byteCountMax) bytes")
         }
         guard accept(texts, request.input, call) else { return }
-        findCurrent(request.workflowID, request.runID, call) { run in
-            let input = Temporal.Input(name: request.name, args: (request.input ?? .null).list)
+        findCurrent(request, call) { run in
+            let input = Temporal.Input(name: request.name, args: run.arguments(request.input))
             let updateID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
             let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
             guard !run.isFunction else { return send(asked, to: run, call) }
@@ -118,4 +120,10 @@ extension WorkflowService {
         let hasNUL = texts.contains { $0.utf8.contains(0) }
         return call.accept(unless: hasNUL ? "a text of the request has a NUL character in it" : nil)
     }
+}
+
+extension Execution {
+    /// Swift code always takes one value. The handler of a worker takes none for an absent one: `null` would replace the default of
+    /// its parameter, or fail to decode.
+    fileprivate func arguments(_ value: Payload?) -> [UInt8] { value?.list ?? (isFunction ? Payload.null.list : []) }
 }

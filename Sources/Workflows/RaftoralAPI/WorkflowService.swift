@@ -39,20 +39,24 @@ struct WorkflowService {
 
     /// Gives `body` the run, or the newest run of the workflow. The call fails when there is none.
     func find(
-        _ workflowID: String, _ runID: RunID?, stale: Bool = false, _ call: any ServiceCall,
+        _ request: any RunRequest, stale: Bool = false, _ call: any ServiceCall,
         _ body: @escaping (Execution) -> Void
     ) {
-        guard runID != nil || !workflowID.isEmpty else {
+        let (workflowID, runID) = (request.workflowID, request.runID)
+        let uuid = request.runUUID.isEmpty ? "" : request.runUUID.lowercased()
+        guard request.namesRun || !workflowID.isEmpty else {
             return call.fail(.invalidArgument, "workflow_id and run_id are both empty")
         }
         workflows.read(stale: stale, for: call) { _ in
             runs.lookUp(
-                runID.map { .index($0.index) } ?? .workflow(id: workflowID, runID: ""), in: namespace, for: call
+                runID.map { .index($0.index) } ?? .workflow(id: workflowID, runID: uuid), in: namespace, for: call
             ) { run in
-                if let run, runID ?? run.id == run.id, workflowID.isEmpty || run.request.workflowID == workflowID {
+                if let run, runID ?? run.id == run.id, uuid.isEmpty || uuid == run.state.runID,
+                    workflowID.isEmpty || run.request.workflowID == workflowID
+                {
                     return body(run)
                 }
-                let named = runID.map { "run '\($0)' of " } ?? ""
+                let named = uuid.isEmpty ? runID.map { "run '\($0)' of " } ?? "" : "run '\(uuid.prefix(64))' of "
                 call.fail(.notFound, "there is no \(named)workflow '\(workflowID)'")
             }
         }
@@ -71,6 +75,12 @@ struct WorkflowService {
                 "workflow type '\(request.type)'\(asked) is not registered on node \(node.id); it has: "
                     + registry.types.joined(separator: ", "))
         }
+        guard workflows.obstacleToUniqueKeys == nil else {
+            let deadline = node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+            return call.hold(while: { workflows.obstacleToUniqueKeys }, until: deadline, node.clock) {
+                self.start(call, request)
+            }
+        }
         if let options = request.options, !accept(options, call) { return }
         let start = Command.Start(
             workflowID: request.workflowID.isEmpty ? "wf-" + node.makeRequestID() : request.workflowID,
@@ -78,10 +88,25 @@ struct WorkflowService {
             version: version, input: request.input ?? Payload(data: []), owner: node.id,
             ownerIncarnation: node.incarnation,
             requestID: request.requestID, trace: call.trace, namespace: namespace == defaultNamespace ? "" : namespace,
-            options: request.options)
-        workflows.execute(.start(start), for: call) { result in
-            guard case .started(let run, let workflowID) = result else { return nil }
-            return StartWorkflowResponse(workflowID: workflowID, runID: run).encoded()
+            options: request.options, seed: node.random.next())
+        workflows.group.propose(.start(start)) { (outcome: Result<CommandResult, CommandError>) in
+            switch outcome {
+            case .success(.started(let run, let workflowID)):
+                call.respond(StartWorkflowResponse(workflowID: workflowID, runID: run, runUUID: uuid(of: run) ?? ""))
+            case .success(let result): call.fail(result.status.code, result.status.message + uuidNote(for: result))
+            case .failure(let failure): call.fail(failure)
+            }
+        }
+    }
+
+    /// The runs that an entry has read stay in memory until its caller has the answer.
+    private func uuid(of run: RunID) -> String? { workflows.engine.run(run.index)?.state.runID }
+
+    private func uuidNote(for result: CommandResult) -> String {
+        switch result {
+        case .refused(.alreadyExists(let run)), .refused(.alreadyEnded(let run)):
+            uuid(of: run).map { " (its UUID is \($0))" } ?? ""
+        default: ""
         }
     }
 
@@ -99,7 +124,7 @@ struct WorkflowService {
     // MARK: - Result and progress
 
     func result(_ call: any ServiceCall, _ request: GetWorkflowResultRequest) {
-        find(request.workflowID, request.runID, call) { awaitResult(of: $0, call) }
+        find(request, call) { awaitResult(of: $0, call) }
     }
 
     private func awaitResult(of run: Execution, _ call: any ServiceCall) {
@@ -122,7 +147,7 @@ struct WorkflowService {
 
     /// Answers once the run has reported something that the caller does not know, or has ended.
     func progress(_ call: any ServiceCall, _ request: GetWorkflowProgressRequest) {
-        find(request.workflowID, request.runID, call) { awaitProgress(of: $0, after: request.afterLogIndex, call) }
+        find(request, call) { awaitProgress(of: $0, after: request.afterLogIndex, call) }
     }
 
     private func awaitProgress(of named: Execution, after known: LogIndex, _ call: any ServiceCall) {
@@ -137,7 +162,7 @@ struct WorkflowService {
             call.respond(
                 GetWorkflowProgressResponse(
                     runID: run.id, progress: report?.value, logIndex: report?.index ?? 0,
-                    status: run.hasContinued ? .running : run.state.status.workflowStatus))
+                    status: run.hasContinued ? .running : run.state.status.workflowStatus, runUUID: run.state.runID))
             return true
         }
         follow(named, call) { run in
@@ -151,7 +176,7 @@ struct WorkflowService {
     // MARK: - Describe
 
     func describe(_ call: any ServiceCall, _ request: DescribeWorkflowRequest) {
-        find(request.workflowID, request.runID, stale: request.stale, call) { run in
+        find(request, stale: request.stale, call) { run in
             // An ended Swift run has its checkpoints only in its history.
             guard run.isFunction, !run.isRunning else { return call.respond(run.ownDescription) }
             runs.withHistory(of: run, for: call) { call.respond(run.ownDescription) }
@@ -170,7 +195,8 @@ extension WorkflowSummary {
             endedMilliseconds: state.closedMilliseconds,
             checkpointCount: UInt32(clamping: checkpointCount),
             stalled: run.awaitedLimit.map { "waits for \($0)" } ?? swift?.stalled ?? "",
-            isContinued: state.status == .continuedAsNew)
+            isContinued: state.status == .continuedAsNew, runUUID: state.runID,
+            taskQueue: swift == nil ? run.request.taskQueue?.name ?? "" : "")
     }
 }
 
@@ -180,10 +206,11 @@ extension Execution {
         return DescribeWorkflowResponse(
             summary: WorkflowSummary(self, checkpointCount: function.map { Int64($0.recordCount) } ?? history.count),
             input: whole?.input, result: whole?.result, failure: whole?.failure ?? "",
-            checkpoints: function == nil ? pendingWork : whole?.records.map(CheckpointSummary.init) ?? [],
+            checkpoints: function == nil ? pendingWork : whole?.checkpoints ?? [],
             trace: whole?.trace,
             cancelLogIndex: whole?.cancelIndex ?? 0, cancelReason: whole?.cancelReason ?? "", memo: memo,
-            searchAttributes: searchAttributes)
+            searchAttributes: searchAttributes, furtherArguments: furtherArguments,
+            nextIdempotencyKey: function == nil ? "" : whole?.nextIdempotencyKey ?? "")
     }
 
     /// The run of a worker has no checkpoints. Its open activities and children stand in for them, by the ids of their events.
@@ -203,11 +230,23 @@ extension Execution {
     }
 }
 
+extension WorkflowRun {
+    fileprivate var checkpoints: [CheckpointSummary] { records.map { CheckpointSummary($0, StepKeys(self)) } }
+
+    /// A step that is executing, or whose run was ended meanwhile, has no record, and may have had its effect all the same.
+    fileprivate var nextIdempotencyKey: String {
+        guard status != .completed else { return "" }
+        let gap = records.indices.first { records[$0].position != $0 } ?? records.count
+        return StepKeys(self)[UInt32(clamping: gap)]
+    }
+}
+
 extension CheckpointSummary {
-    init(_ record: HistoryEvent) {
+    fileprivate init(_ record: HistoryEvent, _ keys: StepKeys) {
         self.init(
             position: record.position, key: record.key, kind: record.kind.description, value: record.value,
             failure: record.failure, epoch: record.epoch, attempt: record.attempt, logIndex: record.index,
-            recordedMilliseconds: record.timeMilliseconds, isPending: record.isPending)
+            recordedMilliseconds: record.timeMilliseconds, isPending: record.isPending,
+            idempotencyKey: record.kind == .step ? keys[record.position] : "")
     }
 }

@@ -1,0 +1,58 @@
+import FoundationEssentials
+import RaftoralBase
+import RaftoralMessages
+
+/// The two ids of a run. Text shows the UUID, as the SDKs and the web UI do. JSON has both.
+struct RunNames: CustomStringConvertible {
+    let id: RunID
+    /// Empty from a node of release 0.3.0.
+    let uuid: String
+
+    var description: String { uuid.isEmpty ? id.description : uuid }
+
+    func json(with fields: [String: String]) -> [String: String] {
+        fields.merging(["runID": id.description, "runUUID": uuid]) { $1 }
+    }
+}
+
+extension WorkflowSummary {
+    var names: RunNames { RunNames(id: runID, uuid: runUUID) }
+}
+
+extension ClusterClient {
+    /// - Parameter run: either form of its id; nil: the newest run.
+    func describe(
+        _ run: String?, of workflow: String, in namespace: String
+    ) async throws(ClientFailure) -> DescribeWorkflowResponse {
+        var request = DescribeWorkflowRequest(
+            workflowID: workflow, runID: run.flatMap(RunID.init), namespace: namespace)
+        if let run, request.runID == nil {
+            guard UUID(uuidString: run) != nil else {
+                throw ClientFailure("'\(run)' is not a run id: give the UUID that 'raftoral workflow list' shows")
+            }
+            request.runUUID = run
+        }
+        let answer = try await call(request)
+        // Such a node has ignored the UUID, and described the newest run.
+        guard request.runUUID.isEmpty || !answer.summary.runUUID.isEmpty else {
+            throw ClientFailure("the node is too old to find a run by its UUID: give the short id, such as 1-4711")
+        }
+        return answer
+    }
+
+    /// The given run, or the newest one by its own id: the repetition of a call must not hit a newer run.
+    func resolve(_ run: String?, of workflow: String, in namespace: String) async throws(ClientFailure) -> RunNames {
+        do throws(ClientFailure) { return try await describe(run, of: workflow, in: namespace).summary.names } catch {
+            // The description may be too large for an answer, and the short id does without it.
+            guard let id = run.flatMap(RunID.init), error.exit != .notFound else { throw error }
+            return RunNames(id: id, uuid: "")
+        }
+    }
+
+    /// The form that nodes of all releases obey. Nil: no run is given.
+    func shortID(_ run: String?, of workflow: String, in namespace: String) async throws(ClientFailure) -> RunID? {
+        guard let run else { return nil }
+        if let id = RunID(run) { return id }
+        return try await resolve(run, of: workflow, in: namespace).id
+    }
+}

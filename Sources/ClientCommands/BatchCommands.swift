@@ -7,7 +7,7 @@ import RaftoralTemporalMessages
 package struct BatchCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "batch", abstract: "Act on many workflows at once.",
-        discussion: "A batch job runs in the cluster, survives its leader, and acts once on each run.",
+        discussion: "A batch job runs in the cluster, survives its leader, and acts once on each workflow.",
         subcommands: [Start.self, Describe.self, List.self, Stop.self])
 
     package init() {}
@@ -28,7 +28,7 @@ package struct BatchCommand: ParsableCommand {
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
-        @Argument(help: "What to do to each run.") var action: Action
+        @Argument(help: "What to do to each workflow.") var action: Action
         @Option(name: .shortAndLong, help: "The runs that match this list filter of Temporal.") var query: String = ""
         @Option(help: "Instead, the newest run of this workflow. May be repeated.") var id: [String] = []
         @Option(help: "Why. Stored with the job, and with the runs that it ends.") var reason: String
@@ -36,7 +36,7 @@ package struct BatchCommand: ParsableCommand {
         @Option(parsing: .unconditional, help: "The value of the signal, as JSON.") var value: String?
         @Option(help: "Runs each second. (default: 500)") var rate: Float?
         @Option(help: "An id for the job. A repetition with the same one has no effect.") var job: String?
-        @Flag(name: .shortAndLong, help: "Confirm the job. Without it, the runs are only counted.") var yes = false
+        @Flag(name: .shortAndLong, help: "Confirm the job. Without it, it only counts.") var yes = false
         @Flag(help: "Show the progress until the job has ended.") var wait = false
         @Flag(help: "Terminate, cancel or delete activities without a workflow instead.") var activities = false
 
@@ -75,7 +75,20 @@ package struct BatchCommand: ParsableCommand {
             }
         }
 
+        /// Counts what the job would act on.
         private func matchCount(_ client: ClusterClient) async throws(ClientFailure) -> Int64 {
+            // First, so that a mistake is reported for the filter as it was typed.
+            let all = try await count(query, client)
+            switch action {
+            case .delete: return all
+            // A node of an earlier release finds no run with this name, and its jobs do reset them all.
+            case .resetToFirstTask, .resetToLastTask:
+                return max(0, all - (try await count("(\(query)) AND RaftoralHasSuccessor = true", client)))
+            default: return try await count("(\(query)) AND CloseTime IS NULL", client)
+            }
+        }
+
+        private func count(_ query: String, _ client: ClusterClient) async throws(ClientFailure) -> Int64 {
             if activities {
                 return try await client.call(
                     Temporal.CountActivityExecutionsRequest(namespace: scope.name, query: query)
@@ -87,8 +100,9 @@ package struct BatchCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             guard yes else {
-                let count = id.isEmpty ? try await matchCount(client) : Int64(id.count)
-                throw ClientFailure("\(count) runs match, and nothing was done. Confirm the job with --yes.")
+                let count = id.isEmpty ? try await matchCount(client) : Int64(Set(id).count)
+                let noun = action == .resetToFirstTask || action == .resetToLastTask ? "workflows" : "runs"
+                throw ClientFailure("\(count) \(noun) match, and nothing was done. Confirm the job with --yes.")
             }
             let request = Temporal.StartBatchOperationRequest(
                 namespace: scope.name, visibilityQuery: query, jobID: job ?? UUID().uuidString.lowercased(),

@@ -6,6 +6,8 @@ package protocol JobKeeper: Component {
     func isNext(_ step: ExecutionCommand.BatchStep, in namespace: Namespace.Number) -> Bool
     /// - Parameter problem: why the step has failed.
     func didTake(_ step: ExecutionCommand.BatchStep, problem: String?)
+    /// A limit refuses the step for now.
+    func didPutOff(_ step: ExecutionCommand.BatchStep, reason: String)
 }
 
 extension ExecutionCommand.BatchStep {
@@ -28,7 +30,9 @@ extension ExecutionMachine {
     package var scopeNumber: Namespace.Number { scope.number }
 
     /// One entry acts on the run and advances the job, so each happens once.
-    func apply(_ step: ExecutionCommand.BatchStep, _ change: inout Change) throws(ExecutionRejection) {
+    func apply(_ asked: ExecutionCommand.BatchStep, _ change: inout Change) throws(ExecutionRejection) {
+        var step = asked
+        if !rules.jobsFollowWorkflows { (step.newestRunID, step.isPart, step.partCount) = ("", false, 0) }
         guard let keeper = components.lazy.compactMap({ $0 as? any JobKeeper }).first,
             keeper.isNext(step, in: scope.number)
         else { throw .outdated }
@@ -38,13 +42,32 @@ extension ExecutionMachine {
                 if case .signal(let signal) = command, !step.firstRunID.isEmpty {
                     _ = try find(signal.request.workflowExecution, chain: step.firstRunID)
                 }
+                try requireNewestRun(of: step, for: command, &change)
                 _ = try perform(command, &change)
             } catch {
                 if step.mayWait, error == .closing || error == .outdated { throw error }
+                // Of several commands, the earlier ones would act again.
+                if case .exhausted(let reason) = error, rules.jobsFollowWorkflows, step.commands.count == 1 {
+                    keeper.didPutOff(step, reason: reason)
+                    throw error
+                }
                 problem = error.problem(of: command) ?? problem
             }
         }
         keeper.didTake(step, problem: problem)
+    }
+
+    private func requireNewestRun(
+        of step: ExecutionCommand.BatchStep, for command: ExecutionCommand, _ change: inout Change
+    )
+        throws(ExecutionRejection)
+    {
+        guard !step.newestRunID.isEmpty, case .workflow(let id, "") = Target(command) else { return }
+        let newest = try find(.init(workflowID: id))
+        guard newest.state.runID != step.newestRunID else { return }
+        // This ends the chain, which could otherwise stay ahead of the job for ever.
+        if case .delete = command, newest.state.firstRunID == step.firstRunID { _ = try perform(command, &change) }
+        throw .outdated
     }
 }
 

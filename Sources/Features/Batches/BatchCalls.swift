@@ -32,12 +32,11 @@ struct BatchCalls {
         guard request.executions.isEmpty else { return propose(start, in: name, for: call) }
         let lists = VisibilityCalls(workflows: workflows, kind: request.runKind)
         guard let filter = lists.filter(request.visibilityQuery, call) else { return }
+        let countMax = workflows.engine.rules.jobsFollowWorkflows ? BatchSelection.runCountMax : 0
         // The job is for the runs that exist now.
         lists.search(filter, in: name, for: call) { search, condition throws(StorageError) in
             var start = start
-            start.totalCount = try search.count(start.request.restricting(condition, to: [.running])).values.reduce(
-                0, +)
-            start.position = try search.beginning()
+            try start.select(condition, search, countMax: countMax)
             return start
         } completion: {
             propose($0, in: name, for: call)
@@ -78,6 +77,7 @@ struct BatchCalls {
                 return call.fail(.notFound, "there is no batch job '\(request.jobID)': list the jobs")
             }
             let (info, asked) = (job.info, job.request)
+            let note = job.wait.isEmpty ? job.problem : "it waits: \(job.wait)"
             call.respond(
                 Temporal.DescribeBatchOperationResponse(
                     operationType: info.operationType, jobID: info.jobID, state: info.state, startTime: info.startTime,
@@ -85,7 +85,7 @@ struct BatchCalls {
                     completeOperationCount: job.completedCount, failureOperationCount: job.failedCount,
                     identity: asked.operation?.identity ?? "",
                     // The answer has no other field for it.
-                    reason: job.problem.isEmpty ? asked.reason : "\(asked.reason) (\(job.problem))",
+                    reason: note.isEmpty ? asked.reason : "\(asked.reason) (\(note))",
                     query: asked.visibilityQuery,
                     executions: asked.executions.map {
                         .init(type: asked.executionType, businessID: $0.workflowID, runID: $0.runID)
@@ -122,10 +122,6 @@ extension BatchJob {
 extension Temporal.StartBatchOperationRequest {
     var runKind: RunKind { operation?.runKind ?? .workflow }
     fileprivate var executionType: Temporal.ExecutionType { runKind == .activity ? .activity : .workflow }
-
-    func restricting(_ condition: Condition, to statuses: [Temporal.WorkflowExecutionStatus]) -> Condition {
-        operation?.takesEndedRuns == true ? condition : .all(condition.conjuncts + [.status(in: statuses)])
-    }
 
     fileprivate func problem(byteCount: Int) -> String? {
         guard let operation else { return "Batch operation is not set on request." }

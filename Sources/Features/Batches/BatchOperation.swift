@@ -6,6 +6,16 @@ import RaftoralWorkflows
 
 typealias BatchOperation = Temporal.StartBatchOperationRequest.Operation
 
+/// What a step does if another run has taken over when it is applied.
+enum BatchTarget {
+    /// It stays with its run.
+    case run
+    /// It acts on the successor.
+    case chain
+    /// It is outdated, and the job reads the workflow again.
+    case newest
+}
+
 // What each kind of batch job does to one run.
 extension BatchOperation {
     var type: Temporal.BatchOperationType {
@@ -77,6 +87,11 @@ extension BatchOperation {
         case .resetActivitiesOperation(let asked):
             return [nil, .type(""), .matchAll(false)].contains(asked.activity) ? needsActivities : nil
         case .updateActivityOptionsOperation(let asked):
+            if asked.restoreOriginal,
+                asked.activityOptions?.encoded().isEmpty == false || asked.updateMask?.paths.isEmpty == false
+            {
+                return "the batch job cannot both restore the options of activities and set some: start two jobs"
+            }
             return [nil, .type(""), .matchAll(false)].contains(asked.activity) ? needsActivities : nil
         case .terminationOperation, .cancellationOperation, .deletionOperation: return nil
         case .cancelActivitiesOperation, .terminateActivitiesOperation, .deleteActivitiesOperation: return nil
@@ -84,13 +99,12 @@ extension BatchOperation {
     }
 
     /// On the thread of the store.
-    /// - Parameter followsChain: if the run continues as new before the step is applied, the step is for its successor.
-    func step(for run: Execution, of job: BatchJob, followsChain: Bool, _ reader: RunReader) throws
+    func step(for run: Execution, as target: BatchTarget, of job: BatchJob, _ reader: RunReader) throws
         -> ExecutionCommand.BatchStep
     {
-        var step = ExecutionCommand.BatchStep(job: job.number)
-        let (id, runID, reason) = (run.request.workflowID, run.state.runID, job.request.reason)
-        let chain = followsChain ? run.state.firstRunID : ""
+        let (id, reason) = (run.request.workflowID, job.request.reason)
+        let (runID, chain) = target == .run ? (run.state.runID, "") : ("", run.state.firstRunID)
+        var step = ExecutionCommand.BatchStep(firstRunID: chain, newestRunID: target == .newest ? run.state.runID : "")
         func activities(_ type: String?, _ command: (String) -> ExecutionCommand) -> [ExecutionCommand] {
             run.activities.filter { type?.isExactly($0.attributes.activityType?.name ?? "") ?? true }.map {
                 command($0.id)
@@ -109,15 +123,15 @@ extension BatchOperation {
             commands = [.cancel(.init(request: request))]
         case .signalOperation(let asked):
             let request = Temporal.SignalWorkflowExecutionRequest(
-                workflowExecution: .init(workflowID: id, runID: followsChain ? "" : runID), signalName: asked.signal,
+                workflowExecution: .init(workflowID: id, runID: runID), signalName: asked.signal,
                 input: asked.input, identity: identity, header: asked.header)
-            (commands, step.firstRunID) = ([.signal(.init(request: request))], chain)
+            commands = [.signal(.init(request: request))]
         case .updateWorkflowOptionsOperation(let asked):
             let request = Temporal.UpdateWorkflowExecutionOptionsRequest(
                 workflowExecution: run.execution, workflowExecutionOptions: asked.workflowExecutionOptions,
                 updateMask: asked.updateMask, identity: identity)
             commands = [.runOptions(.init(request: request, firstRunID: chain))]
-        case .deletionOperation: commands = [.delete(.init(execution: run.execution))]
+        case .deletionOperation: commands = [.delete(.init(execution: .init(workflowID: id, runID: runID)))]
         case .cancelActivitiesOperation(let asked):
             let request = Temporal.RequestCancelActivityExecutionRequest(
                 activityID: id, runID: runID, identity: identity, reason: asked.reason.isEmpty ? reason : asked.reason)
@@ -202,6 +216,14 @@ extension Temporal.BatchOperationReset {
                 isFirst
                 ? stride(from: 1, through: history.count, by: 1) : stride(from: history.count, through: 1, by: -1)
             eventID = ids.first { history.event($0)?.eventType == .workflowTaskCompleted }
+            if eventID == nil {
+                let scheduled = stride(from: 1, through: history.count, by: 1).first {
+                    history.event($0)?.eventType == .workflowTaskScheduled
+                }
+                eventID = scheduled.map { $0 + 1 }
+                // Nothing has happened since the first task was scheduled.
+                if scheduled == history.count, run.state.workflowTask?.startedIndex ?? 0 == 0 { return nil }
+            }
         case nil: return nil
         }
         return eventID.map {

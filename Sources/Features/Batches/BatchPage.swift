@@ -9,71 +9,81 @@ struct BatchPage: Sendable {
     /// A page of steps ends with the one that exceeds this.
     private static let byteCountMax = 4 << 20
 
+    /// As it will be after the steps, each counted as completed. The next page continues from there.
+    private(set) var job: BatchJob
     private(set) var steps: [ExecutionCommand.BatchStep] = []
-    private(set) var isLast = true
+    private(set) var isLast = false
+    /// The page ends within a workflow, which has to be read again when the steps are applied.
+    private(set) var isCut = false
+    private let count: Int
     private var byteCount = 0
 
-    init(
-        of job: BatchJob, after position: ListPosition?, doneCount: Int64, count: Int, _ search: RunSearch,
-        _ condition: Condition
-    ) throws(StorageError) {
-        let reader = RunReader(search.database, group: search.scope.group)
-        var (page, failure): (Self, StorageError?) = (Self(), nil)
-        /// False: the page is full.
-        func add(_ id: String, position: ListPosition?, _ make: () throws -> ExecutionCommand.BatchStep?) -> Bool {
-            var step = ExecutionCommand.BatchStep(
-                job: job.number, problem: "there is no \(job.request.runKind.noun) '\(id)'")
-            do { step = try make() ?? step } catch let error as StorageError { failure = error } catch {
-                step.problem = "workflow '\(id)' cannot be read: \(error)"
+    init(_ planner: BatchPlanner, count: Int, _ filter: Condition) throws(StorageError) {
+        (job, self.count) = (planner.job, count)
+        guard job.position != nil else {
+            for execution in job.request.executions.dropFirst(Int(job.doneCount)) {
+                guard hasRoom else { return }
+                try add { try planner.steps(forListed: execution) }
             }
-            (step.doneCount, step.position) = (doneCount + Int64(page.steps.count), position)
-            page.steps.append(step)
-            page.byteCount += step.commands.reduce(0) { $0 + $1.count }
-            return failure == nil && page.steps.count < count && page.byteCount <= Self.byteCountMax
+            isLast = !isCut
+            return
         }
-        if let position {
-            // A run that has continued as new since the job began stands for its successor, which the list does not have.
-            let condition = job.request.restricting(condition, to: [.running, .continuedAsNew])
-            var isPastRunning = false
-            let next = try search.list(condition, after: position, expectedCount: count) { run, _ in
-                let moved = position.moved(to: run)
-                isPastRunning =
-                    job.request.operation?.takesEndedRuns != true
-                    && moved.closedMilliseconds < RunTables.openMilliseconds
-                guard !isPastRunning else { return false }
-                return add(run.request.workflowID, position: moved) {
-                    try job.request.operation?.step(for: run, of: job, followsChain: true, reader)
-                }
-            }
-            page.isLast = next == nil || isPastRunning
-        } else {
-            for execution in job.request.executions.dropFirst(Int(doneCount)) {
-                let name = RunName(workflowID: execution.workflowID, runID: execution.runID, in: search.scope.namespace)
-                page.isLast = add(execution.workflowID, position: nil) {
-                    guard let run = try reader.index(of: name).flatMap({ try reader.run($0, byteCountMax: 0) }),
-                        run.state.section == search.scope.namespace,
-                        run.request.workflowID.isExactly(execution.workflowID)
-                    else { return nil }
-                    return try job.request.operation?.step(
-                        for: run, of: job, followsChain: execution.runID.isEmpty, reader)
-                }
-                guard page.isLast else { break }
-            }
+        for run in job.selection?.runs.dropFirst(Int(job.doneCount)) ?? [] {
+            guard hasRoom else { return }
+            try add { try planner.steps(forSelected: run) }
         }
-        if let failure { throw failure }
-        self = page
+        if job.selection?.count == job.totalCount { isLast = !isCut } else { try addUnselected(planner, filter) }
     }
 
-    private init() {}
-}
+    private var hasRoom: Bool { !isCut && steps.count < count && byteCount <= Self.byteCountMax }
 
-extension ListPosition {
-    /// A run that has ended since the first page keeps its place among the running ones.
-    fileprivate func moved(to run: Execution) -> Self {
-        var position = self
-        position.run = run.id.index
-        position.closedMilliseconds =
-            run.state.closedIndex > firstPageIndex ? RunTables.openMilliseconds : run.state.listedEndMilliseconds
-        return position
+    /// Continues the list behind the selection: first the runs that were open at the start of the job, then the others.
+    private mutating func addUnselected(_ planner: BatchPlanner, _ filter: Condition) throws(StorageError) {
+        guard hasRoom, var position = job.position else { return }
+        let (open, count) = (RunTables.openMilliseconds, count)
+        var found: [ListPosition] = []
+        if position.closedMilliseconds == open {
+            let recent = Condition.column(.close, .range(.init(value: .integer(position.firstPageMilliseconds)), nil))
+            _ = try planner.search.list(
+                .all(filter.takingRunsAsOpen.conjuncts + [recent]), after: position, expectedCount: count
+            ) { run, _ in
+                guard planner.wasOpen(run) else { return false }
+                position.run = run.id.index
+                found.append(position)
+                return found.count < count
+            }
+            position.closedMilliseconds = open - 1
+        }
+        if found.count < count, job.request.operation?.takesEndedRuns == true {
+            _ = try planner.search.list(job.request.forEndedRuns(filter), after: position, expectedCount: count) {
+                run, _ in
+                (position.closedMilliseconds, position.run) = (run.state.closedMilliseconds, run.id.index)
+                found.append(position)
+                return found.count < count
+            }
+        }
+        for position in found {
+            guard hasRoom else { return }
+            job.position = position
+            try add { try planner.steps(forSelected: position.run) }
+        }
+        isLast = !isCut && found.count < count
+    }
+
+    /// Adds the steps for one workflow.
+    private mutating func add(_ make: () throws -> [ExecutionCommand.BatchStep]) throws(StorageError) {
+        let made: [ExecutionCommand.BatchStep]
+        do { made = try make() } catch let error as StorageError { throw error } catch {
+            made = [.init(problem: "a run cannot be read: \(error)")]
+        }
+        isCut = made.last?.isPart ?? true
+        for var step in made {
+            (step.job, step.doneCount, step.partCount, step.position) = (
+                job.number, job.doneCount, job.partCount, job.position
+            )
+            if step.isPart { job.partCount += 1 } else { job.completedCount += 1 }
+            steps.append(step)
+            byteCount += step.commands.reduce(0) { $0 + $1.count }
+        }
     }
 }

@@ -45,13 +45,22 @@ private final class BatchRunner {
     private static let proposalCountMax = 256
     /// How often a batch job comes back to a run that is too busy, before it counts that as a failure.
     private static let attemptCountMax = 100
+    /// How long a batch job rests before it tries a step again that a limit has refused.
+    private static let restMillisecondsMax: Int64 = 1_000
 
     private let workflows: Workflows
     private let namespace: String
     private var steps: ArraySlice<Step> = []
     /// Where the next page begins. Nil: at the progress of the job.
-    private var next: (doneCount: Int64, position: ListPosition?)?
+    private var next: BatchJob?
     private var hasReadAll = false
+    /// The last page has ended within a workflow.
+    private var isCut = false
+    /// Bounds the next page. A refused step spoils all behind it, so pages then begin small again.
+    private var window = Int.max
+    /// Since when the job waits at one workflow: for a limit, or for a first task.
+    private var waiting: (doneCount: Int64, since: Int64)?
+    private var restsUntilMilliseconds: Int64 = 0
     /// A read of a page, or the preparation of a reset.
     private var call: JobCall?
     private var proposalCount = 0
@@ -66,7 +75,7 @@ private final class BatchRunner {
 
     func restart() {
         call.take()?.cancel()
-        (steps, next, hasReadAll, round) = ([], nil, false, round + 1)
+        (steps, next, hasReadAll, isCut, round) = ([], nil, false, false, round + 1)
     }
 
     func advance(_ job: BatchJob) {
@@ -75,11 +84,17 @@ private final class BatchRunner {
         allowed = (min(allowed.count + rate * Double(now - allowed.at) / 1e9, max(1, rate / 10)), now)
         let isReset = job.request.operation?.type == .resetWorkflow
         // The last proposals before a restart may still advance the job.
-        guard next != nil || proposalCount == 0 else { return }
+        guard next != nil || proposalCount == 0, workflows.group.milliseconds >= restsUntilMilliseconds else { return }
         proposeSteps(isReset: isReset)
         guard call == nil, Double(steps.count) <= rate / 4 else { return }
-        if !hasReadAll {
-            read(job, count: isReset ? 16 : Int(min(max(2 * rate, 8), 2_000)))
+        if isCut {
+            if steps.isEmpty, proposalCount == 0 { restart() }
+        } else if !hasReadAll, isReset {
+            // A reset repeats all that the workflow does after its last task was read. So nothing is read ahead of its turn.
+            let count = min(Int(allowed.count), 16) - steps.count
+            if count > 0 { read(job, count: count) }
+        } else if !hasReadAll {
+            read(job, count: Int(min(max(2 * rate, 8), 2_000)))
         } else if steps.isEmpty, proposalCount == 0 {
             end(job, problem: "")
         }
@@ -89,7 +104,7 @@ private final class BatchRunner {
         while allowed.count >= 1, proposalCount < Self.proposalCountMax, !isReset || call == nil,
             let step = steps.popFirst()
         {
-            allowed.count -= 1
+            if !step.isPart { allowed.count -= 1 }
             if isReset { prepareReset(step) } else { propose(step) }
         }
     }
@@ -110,9 +125,26 @@ private final class BatchRunner {
         workflows.group.propose(.batchStep(step), in: namespace) { [self, round] result in
             proposalCount -= 1
             guard round == self.round, (try? result.get()) != .done else { return }
+            guard case .success(.refused(let rejection)) = result else { return restart() }
+            if case .exhausted = rejection { return rest(at: asked.doneCount) }
             attempts = (asked.doneCount, attempts.doneCount == asked.doneCount ? attempts.count + 1 : 1)
+            window = min(window, 16)
+            allowed.count += 1
             restart()
         }
+    }
+
+    /// The longer the job has waited, the longer it rests.
+    private func rest(at doneCount: Int64) {
+        let now = workflows.group.milliseconds
+        if waiting?.doneCount != doneCount { waiting = (doneCount, now) }
+        restsUntilMilliseconds = now + min(waitedMilliseconds(at: doneCount) / 4, Self.restMillisecondsMax)
+        window = 1
+        restart()
+    }
+
+    private func waitedMilliseconds(at doneCount: Int64) -> Int64 {
+        waiting.map { $0.doneCount == doneCount ? workflows.group.milliseconds - $0.since : 0 } ?? 0
     }
 
     private func prepareReset(_ asked: Step) {
@@ -123,6 +155,7 @@ private final class BatchRunner {
         let call = JobCall { [unowned self] status in
             self.call = nil
             if status.code == .unavailable { return restart() }
+            if status.code == .resourceExhausted { return rest(at: asked.doneCount) }
             (step.commands, step.problem) = ([], status.message)
             propose(step)
         }
@@ -146,13 +179,18 @@ private final class BatchRunner {
         self.call = call
         let lists = VisibilityCalls(workflows: workflows, kind: job.request.runKind)
         guard let filter = lists.filter(job.request.visibilityQuery, call) else { return }
-        let (doneCount, position) = next ?? (job.doneCount, job.position)
+        let (from, rules, count) = (next ?? job, workflows.engine.rules, min(count, window))
+        let isPatient = waitedMilliseconds(at: from.doneCount) < BatchPlanner.firstTaskMilliseconds
+        let now = isPatient ? workflows.group.milliseconds : nil
         lists.search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
-            try BatchPage(of: job, after: position, doneCount: doneCount, count: count, search, condition)
+            try BatchPage(BatchPlanner(from, search, rules, at: now), count: count, condition)
         } completion: { [self] page in
             guard !call.isCancelled else { return }
             (self.call, steps, hasReadAll) = (nil, ArraySlice(steps + page.steps), page.isLast)
-            next = (doneCount + Int64(page.steps.count), page.steps.last?.position ?? position)
+            (next, isCut) = (page.job, page.isCut)
+            if window <= count { window *= 2 }
+            if isCut, steps.isEmpty { return rest(at: from.doneCount) }
+            proposeSteps(isReset: job.request.operation?.type == .resetWorkflow)
         }
     }
 }

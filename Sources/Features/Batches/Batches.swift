@@ -101,7 +101,7 @@ package final class Batches: Feature, JobKeeper {
             BatchJob(
                 number: engine.entryIndex, namespace: namespace, request: start.request, fingerprint: start.fingerprint,
                 state: .running, startedMilliseconds: milliseconds, totalCount: start.totalCount,
-                position: start.position))
+                position: start.position, selection: engine.rules.jobsFollowWorkflows ? start.selection : nil))
         changed.insert(engine.entryIndex)
     }
 
@@ -116,6 +116,12 @@ package final class Batches: Feature, JobKeeper {
         (job.state, job.closedMilliseconds, job.position) = (
             end.problem.isEmpty ? .completed : .failed, milliseconds, nil
         )
+        if end.problem.isEmpty, job.selection != nil, job.doneCount < job.totalCount {
+            job.problem =
+                "\(job.totalCount - job.doneCount) runs matched at the start, but not when the job reached them"
+            job.failedCount = job.totalCount - job.completedCount
+        }
+        (job.selection, job.wait) = (nil, "")
         if end.problem.isEmpty { job.totalCount = job.doneCount } else { job.problem = Self.shortened(end.problem) }
         job.request = .init(
             visibilityQuery: Self.shortened(job.request.visibilityQuery), jobID: end.jobID,
@@ -130,13 +136,26 @@ package final class Batches: Feature, JobKeeper {
     }
 
     package func isNext(_ step: ExecutionCommand.BatchStep, in namespace: Namespace.Number) -> Bool {
-        running.contains { $0.number == step.job && $0.namespace == namespace && $0.doneCount == step.doneCount }
+        running.contains {
+            $0.number == step.job && $0.namespace == namespace && $0.doneCount == step.doneCount
+                && $0.partCount == step.partCount
+        }
+    }
+
+    package func didPutOff(_ step: ExecutionCommand.BatchStep, reason: String) {
+        let wait = Self.shortened(reason)
+        guard let place = running.firstIndex(where: { $0.number == step.job && $0.wait != wait }) else { return }
+        running[place].wait = wait
+        changed.insert(step.job)
     }
 
     package func didTake(_ step: ExecutionCommand.BatchStep, problem: String?) {
         guard let place = running.firstIndex(where: { $0.number == step.job }) else { return }
-        running[place].position = step.position
-        if let problem {
+        running[place].wait = ""
+        if !step.isPart { running[place].position = step.position }
+        if step.isPart {
+            running[place].partCount += 1
+        } else if let problem {
             running[place].failedCount += 1
             running[place].problem = Self.shortened(problem)
         } else {

@@ -45,6 +45,7 @@ extension RunKind {
 enum Attribute {
     case column(Column)
     case wait(WaitColumn)
+    case hasSuccessor
     /// Without a type, it has the type of what it is compared with.
     case custom(String, Temporal.IndexedValueType?)
 }
@@ -107,6 +108,7 @@ struct AttributeNames {
         if Self.unmaintained[name] != nil {
             throw .unsupported("Raftoral does not maintain the search attribute '\(name)'")
         }
+        if name == "RaftoralHasSuccessor" { return .hasSuccessor }
         if used.contains(name) { return .custom(name, nil) }
         if let column = WaitColumn(name: name) { return .wait(column) }
         if let type = Self.predefined["Temporal" + name] { return .custom("Temporal" + name, type) }

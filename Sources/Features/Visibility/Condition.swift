@@ -27,6 +27,8 @@ struct Term: Sendable {
         /// The condition holds for `g`, its row of `wait_groups`.
         case wait(SQL)
         case waits
+        /// 1 if its workflow id has had a later run, and 0 otherwise.
+        case hasSuccessor(Test)
         case hasAttribute(String)
         /// One of its values passes the test for its form. A run without a list has an empty one.
         case attribute(String, [(form: AttributeIndex.Form, test: Test)], isList: Bool)
@@ -71,6 +73,9 @@ extension FilterSyntax.Comparison {
         case .column(let column):
             try checkOperator(for: column == .status && operation == .startsWith ? nil : column.type)
             return .column(column, try test { $0.value(of: column) })
+        case .hasSuccessor:
+            try checkOperator(for: .bool)
+            return .hasSuccessor(try test(\.bool))
         case .wait where operation == .isSet: return .waits
         case .wait(let column):
             try checkOperator(for: column == .reason ? .keywordList : .keyword)

@@ -114,7 +114,7 @@ struct RunPlanner {
             let rows: SQL =
                 "FROM run_states INDEXED BY states_by_run_id WHERE namespace = \(search.namespace) AND \(test.sql(runID: "run_id"))"
             return [.init(rows: rows, isOrdered: false)]
-        case .column, .wait, .waits: return nil
+        case .column, .wait, .waits, .hasSuccessor: return nil
         case .hasAttribute(let name): return [.init(rows: attributes(name), isOrdered: false, hasRepeats: true)]
         case .attribute(let name, let tests, _):
             return tests.flatMap {

@@ -73,6 +73,12 @@ extension Term.Subject {
         case .column(let column, let test) where [.runID, .parentRunID, .rootRunID].contains(column):
             return test.sql(runID: column.sql)
         case .column(let column, let test): return test.sql(column.sql)
+        case .hasSuccessor(let test):
+            return test.sql(
+                """
+                (r.status != 1 AND (r.status = 6 OR r.superseded OR EXISTS (SELECT 1 FROM run_states INDEXED BY states_by_workflow
+                WHERE namespace = r.namespace AND workflow_id = r.workflow_id AND closed_ms >= r.closed_ms AND run > r.run)))
+                """)
         case .waits: return "r.status = 1"
         case .wait(let condition):
             return

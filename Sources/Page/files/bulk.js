@@ -55,10 +55,11 @@ export function bulk(verb, filter, activityType) {
   const query = filter || "WorkflowId IS NOT NULL";
   let total = 0;
   let sentence = "Counting…";
-  call("CountWorkflowExecutions", { namespace: route().namespace, query: kind.includesEnded ? query : and(query, RUNNING) })
+  const counted = and(query, kind.includesEnded ? "RaftoralHasSuccessor = false" : RUNNING);
+  call("CountWorkflowExecutions", { namespace: route().namespace, query: counted })
     .then((answer) => {
       total = int(answer.count);
-      sentence = `This acts on ${plural(total, kind.includesEnded ? "run" : "running workflow")}.`;
+      sentence = `This acts on ${plural(total, kind.includesEnded ? "workflow" : "running workflow")}.`;
     }, (error) => (sentence = asCallError(error).message))
     .then(drawDialog);
 

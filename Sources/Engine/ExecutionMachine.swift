@@ -42,6 +42,8 @@ public final class ExecutionMachine {
     var endedCounts: [WorkflowStatus: Int] = [:]
     /// The last entry that has changed a run or a namespace: a list needs the store to have it.
     package var changedIndex: LogIndex = 0
+    /// Where the last restore or recovery has continued; 0: there was none. Workers may know more of the runs from before.
+    package var rewoundIndex: LogIndex = 0
     public internal(set) var rules = Rules(level: 0)
     public internal(set) var resetPieces = ResetPieces()
     /// Runs of functions inside nodes that need their owners.

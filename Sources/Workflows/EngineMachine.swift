@@ -231,6 +231,8 @@ package final class EngineMachine: StateMachine {
         engine.begin(level: level, requestKey: SipKey(low: random.next(), high: random.next()), at: milliseconds)
     }
 
+    package func didRewind(to index: LogIndex) { engine.rewoundIndex = index }
+
     // MARK: - Storing
 
     package var wantsStoring: Bool { hasUrgentChange || batches.wantsStoring(engine) }

@@ -23,7 +23,7 @@ package final class Workflows: GroupService {
     let ownership: RunOwnership
     private let deadlines: RunDeadlines
     private var jobs: [any GroupService]
-    private weak var router: Router?
+    private(set) weak var router: Router?
 
     package init(_ group: any Group, _ machine: EngineMachine, registry: WorkflowRegistry) {
         (self.group, node, self.machine, self.registry) = (group, group.node, machine, registry)

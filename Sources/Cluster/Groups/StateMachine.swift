@@ -38,6 +38,8 @@ package protocol StateMachine: AnyObject {
     func restore(snapshotFile: [UInt8]) throws(MalformedBytes)
     /// Takes the first state of a new cluster.
     func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom)
+    /// A restore or a recovery continues from this state at `index`. The old cluster may have applied further entries.
+    func didRewind(to index: LogIndex)
 }
 
 /// The machines of all groups but that of the membership, and the tables in which they keep their state.
@@ -63,6 +65,7 @@ extension StateMachine {
     package func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {}
     package func anticipate(_ proposal: AnyObject) {}
     package func didStore() {}
+    package func didRewind(to index: LogIndex) {}
 
     package func replay(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, from _: StateDatabase?)
         throws(StorageError)

@@ -44,6 +44,7 @@ struct NewCluster {
         }
         do throws(NodeError) {
             for group in groups {
+                group.machine.didRewind(to: group.position.index)
                 let metadata = SnapshotMetadata(
                     index: group.position.index, term: group.position.term,
                     confState: ConfState(voters: [identity.nodeID]))

@@ -76,7 +76,8 @@ extension ExecutionMachine {
     /// What a store keeps of the machine besides its runs, variables and namespaces.
     package var storedState: MachineState {
         MachineState(
-            level: rules.level, highestNamespace: namespaces.highestNumber, newestForgotten: remembered.newestForgotten)
+            level: rules.level, highestNamespace: namespaces.highestNumber, newestForgotten: remembered.newestForgotten,
+            rewoundIndex: rewoundIndex)
     }
 
     // MARK: - Loading
@@ -85,6 +86,7 @@ extension ExecutionMachine {
         _ stored: MachineState, namespaces records: [NamespaceRecord] = [], resetPieces: [StoredResetPiece] = []
     ) {
         rules = Rules(level: stored.level)
+        rewoundIndex = stored.rewoundIndex
         remembered.newestForgotten = stored.newestForgotten
         namespaces.restore(records, highestNumber: stored.highestNamespace)
         self.resetPieces = ResetPieces(all: resetPieces)

@@ -176,6 +176,11 @@ final class PendingQueries {
             return false
         }
         query.isOut = true
+        let resume: () -> Void = { [weak self] in
+            query.isOut = false
+            self?.dispatch(number)
+        }
+        if dispatcher.staleCaches.evicts(run, from: poller, resume: resume) { return true }
         if query.isAnnounced { dispatcher.carriedQueries.drop("\(number)", of: run.id.index) }
         retryLater(number, query, after: query.patience)
         // A long replay takes its time.

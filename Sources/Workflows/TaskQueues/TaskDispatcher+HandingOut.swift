@@ -247,6 +247,13 @@ extension TaskDispatcher {
         let answer: [UInt8]?
         if poller.key.kind == .workflow {
             var task = workflowTaskAnswer(token, hasCache: poller.isSticky)
+            if token.run < engine.rewoundIndex, task != nil, let run = engine.run(token.run),
+                staleCaches.evicts(
+                    run, from: poller,
+                    resume: { [weak self] in self?.proposeUntilApplied(.returnWorkflowTask(.init(token: token))) })
+            {
+                return true
+            }
             if poller.isReclaiming { task?.queries = [:] }
             // SDKs poll their own queue more while it has a backlog.
             task?.backlogCountHint = Int64(queue?.taskCount ?? 0)

@@ -34,11 +34,14 @@ final class TaskDispatcher {
     lazy var workers = WorkerList(limits: node.limits.node)
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
     var carriedQueries: CarriedQueries
+    private(set) lazy var staleCaches = StaleCaches(self)
+    let startedAt: Nanoseconds
 
     init(_ group: any Group, _ machine: EngineMachine) {
         node = group.node
         self.machine = machine
         self.group = group
+        startedAt = group.node.clock.now
         endedWorkers = EndedWorkers(limits: group.node.limits.node)
         carriedQueries = CarriedQueries(limits: group.node.limits.node)
         isFirstLeader = node.incarnation <= 1 && machine.engine.runningCount == 0

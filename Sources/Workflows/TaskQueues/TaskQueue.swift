@@ -88,6 +88,8 @@ final class Poller {
     var isOffered = false
     /// It is to get a task again. That task lacks the events since its first hand-out, so no query may travel with it.
     var isReclaiming = false
+    /// It is an SDK's poll for workflow tasks, so its worker may have runs in a cache.
+    var mayCache = false
     /// When it began to wait in its queue.
     fileprivate(set) var arrival: Nanoseconds?
     /// Its task comes from a backlog that more polls would shorten.

@@ -31,8 +31,18 @@ extension TemporalService {
         {
             return token
         }
-        refuse(token: bytes, call)
+        if EvictionToken(bytes) == nil { refuse(token: bytes, call) } else { endEviction(token: bytes, call) }
         return nil
+    }
+
+    /// The refusal also makes a worker evict the run that has completed the task. The leader hears of the answer like that of a query.
+    private func endEviction(token: [UInt8], _ call: any ServiceCall) {
+        call.fail(
+            .notFound, "the cluster was restored, and this task only made the worker evict the run: no action is needed"
+        )
+        var answer = Temporal.RespondQueryTaskCompletedRequest(taskToken: token)
+        answer.namespace = namespace
+        workflows.router?.call(answer, timeout: .milliseconds(StaleCaches.answerMillisecondsMax)) { _ in }
     }
 
     /// During a move from Temporal's server, programs ask the other server after `NOT_FOUND`. For a run that is here, that status

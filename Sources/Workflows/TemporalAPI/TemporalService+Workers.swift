@@ -12,6 +12,10 @@ extension TemporalService {
             call: call, key: TaskQueueKey(namespaceNumber, name: name, kind: .workflow), identity: request.identity,
             workerKey: request.workerInstanceKey, isSticky: request.taskQueue?.kind == .sticky,
             version: WorkerVersion(options: request.deploymentOptions))
+        // SDKs name their worker or their build. A program that polls by hand would not know what to do with an eviction task.
+        poller.mayCache =
+            !request.workerInstanceKey.isEmpty || !request.binaryChecksum.isEmpty
+            || !request.workerVersionCapabilities.isEmpty || !request.deploymentOptions.isEmpty
         join(poller, .workflow, request.deploymentOptions, request.workerVersionCapabilities) {
             dispatcher.poll(poller)
         }
@@ -123,6 +127,10 @@ extension TemporalService {
     }
 
     func respondQueryTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondQueryTaskCompletedRequest) {
+        if let eviction = EvictionToken(request.taskToken) {
+            dispatcher.staleCaches.didEvict(eviction, in: namespaceNumber)
+            return call.respond(Temporal.RespondQueryTaskCompletedResponse())
+        }
         guard let token = token(request.taskToken, call) else { return }
         let result = Temporal.WorkflowQueryResult(
             resultType: request.completedType, answer: request.queryResult, errorMessage: request.errorMessage,

@@ -1,0 +1,90 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralTemporalMessages
+
+/// Workers that outlive a restore or a recovery may have cached a run with events that the cluster has lost. Before such a worker
+/// gets a task or a query of a run from before, it gets an eviction task, and has to answer that.
+///
+/// Only the leader knows who has answered. A new leader asks again, which costs the worker one more replay.
+/// docs/internals/decisions/0030-eviction-tasks.md has the reasons.
+final class StaleCaches {
+    private struct Key: Hashable {
+        let namespace: Namespace.Number
+        let token: EvictionToken
+    }
+
+    /// Pairs of a run and a worker that the leader knows to be up to date after a restore. Of further ones it forgets the older half.
+    static let evictedCountMax = 200_000
+    /// How long a task waits for the answer to an eviction task, before any worker may take it.
+    static let answerMillisecondsMax: UInt64 = 2_000
+
+    private unowned let dispatcher: TaskDispatcher
+    private var evicted: (newer: Set<Key>, older: Set<Key>) = ([], [])
+    /// What gives the withheld tasks and queries back to their queues.
+    private var waiting: [Key: [() -> Void]] = [:]
+
+    init(_ dispatcher: TaskDispatcher) { self.dispatcher = dispatcher }
+
+    /// True: the poll has got an eviction task instead of the run, and `resume` is called later.
+    func evicts(_ run: Execution, from poller: Poller, resume: @escaping () -> Void) -> Bool {
+        let rewoundIndex = dispatcher.engine.rewoundIndex
+        guard run.id.index < rewoundIndex, poller.mayCache else { return false }
+        let token = EvictionToken(
+            runID: run.state.runID, worker: poller.workerKey.isEmpty ? poller.identity : poller.workerKey,
+            rewoundIndex: rewoundIndex)
+        let key = Key(namespace: run.state.namespace, token: token)
+        if evicted.newer.contains(key) || evicted.older.contains(key) || isNewerThanThisNode(poller) { return false }
+        if poller.isSticky, run.isSticky(to: poller.key.name, after: rewoundIndex) { return false }
+        waiting[key, default: []].append(resume)
+        _ = dispatcher.node.clock.schedule(after: .milliseconds(Self.answerMillisecondsMax)) { [weak self] in
+            self?.resume(key)
+        }
+        poller.timer?.cancel()
+        poller.call.respond(run.evictionTask(token: token.encoded))
+        return true
+    }
+
+    func didEvict(_ token: EvictionToken, in namespace: Namespace.Number) {
+        let key = Key(namespace: namespace, token: token)
+        if evicted.newer.count >= Self.evictedCountMax / 2 { evicted = ([], evicted.newer) }
+        evicted.newer.insert(key)
+        resume(key)
+    }
+
+    private func resume(_ key: Key) { for resume in waiting.removeValue(forKey: key) ?? [] { resume() } }
+
+    /// Every node has started after the restore. This compares the ages of worker and node, because their clocks may differ.
+    private func isNewerThanThisNode(_ poller: Poller) -> Bool {
+        guard let worker = dispatcher.workers.worker(poller.workerKey, in: poller.key.namespace, now: dispatcher.now),
+            let start = worker.heartbeat.startTime, let time = worker.heartbeat.heartbeatTime
+        else { return false }
+        let heardAt = worker.expires - .milliseconds(dispatcher.node.limits.node.listedWorkerMilliseconds)
+        let nodeSeconds = Int64((heardAt - dispatcher.startedAt) / .seconds(1))
+        // A minute allows for a heartbeat that its SDK has tried to send for long.
+        return (0..<max(0, nodeSeconds - 60)).contains(time.seconds &- start.seconds)
+    }
+}
+
+/// The task token of an eviction task.
+struct EvictionToken: Hashable {
+    /// No protobuf message begins with a zero, so no other token does.
+    private static let prefix = Array("\0evict".utf8)
+
+    private let hash: UInt64
+
+    fileprivate init(runID: String, worker: String, rewoundIndex: LogIndex) {
+        var hash = StableHash(seed: rewoundIndex.rawValue)
+        hash.add(runID)
+        hash.add(worker)
+        self.hash = hash.mixed
+    }
+
+    init?(_ bytes: [UInt8]) {
+        guard bytes.first == 0, bytes.count == Self.prefix.count + 8, bytes.starts(with: Self.prefix) else {
+            return nil
+        }
+        hash = bytes.suffix(8).reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
+    fileprivate var encoded: [UInt8] { Self.prefix + withUnsafeBytes(of: hash.bigEndian, Array.init) }
+}

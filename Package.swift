@@ -238,7 +238,7 @@ if Context.environment["RAFTORAL_REFERENCE"] != nil {
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
-    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web")
+    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web Simulator")
     fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
     package.targets.append(fuzzer)
 }

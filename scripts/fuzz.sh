@@ -1,23 +1,19 @@
 #!/usr/bin/env bash
 # Fuzzes what bytes from outside reach, each target for SECONDS_EACH (default 60). Arguments: targets; default all.
 # What was found lies in .build/fuzz-findings; the corpus of interesting inputs, kept between runs, beside it.
-# With RUNS_EACH and SEED: that many inputs, from no corpus, the same ones each time.
+# With RUNS_EACH and SEED: that many inputs, from no corpus, the same ones each time. A token passes through a whole node, so its targets get 1 %.
 # An input that takes HANG_SECONDS (default 60) is a finding.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 targets=("$@")
-((${#targets[@]})) || targets=(http2 grpc gzip messages requests peers snapshots log filters schedules http1 json)
+((${#targets[@]})) || targets=(http2 grpc gzip messages requests peers snapshots log filters schedules http1 json
+    {task,activity,query,nexus,callback,history,list,poll,conflict}-token)
 
 export RAFTORAL_FUZZ=1 SWIFT_BACKTRACE=enable=no
 scripts/swift-build.sh --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz >.build/fuzz.log 2>&1 ||
     { tail -n 20 .build/fuzz.log >&2; exit 1; }
 program=$(find .build/fuzz -path '*/debug/raftoral-fuzz' -type f | head -n 1)
 mkdir -p .build/fuzz-findings
-if [ -n "${RUNS_EACH:-}" ]; then
-    bound=(-runs="$RUNS_EACH" -seed="${SEED:-1}")
-else
-    bound=(-max_total_time="${SECONDS_EACH:-60}")
-fi
 # libFuzzer handles SIGINT itself, so the shell would continue with the next target.
 trap 'exit 130' INT
 failed=0
@@ -26,6 +22,11 @@ for target in "${targets[@]}"; do
     if [ -z "${RUNS_EACH:-}" ]; then
         corpus=(".build/fuzz-corpus/$target")
         mkdir -p "${corpus[@]}"
+        bound=(-max_total_time="${SECONDS_EACH:-60}")
+    elif [[ $target == *-token ]]; then
+        bound=(-runs="$((RUNS_EACH / 100))" -seed="${SEED:-1}")
+    else
+        bound=(-runs="$RUNS_EACH" -seed="${SEED:-1}")
     fi
     if RAFTORAL_FUZZ_TARGET=$target ASAN_OPTIONS=detect_leaks=0 "$program" "${corpus[@]}" "${bound[@]}" \
         -max_len=4096 -timeout="${HANG_SECONDS:-60}" -rss_limit_mb=2048 -artifact_prefix=.build/fuzz-findings/"$target"- >"$log" 2>&1; then

@@ -147,14 +147,17 @@ final class FilterTests: XCTestCase {
 
     func test_filtersSelectWorkers() throws {
         var worker = Temporal.WorkerHeartbeat()
+        worker.deploymentVersion = Temporal.WorkerDeploymentVersion(buildID: "7", deploymentName: "shop").encoded()
         (worker.taskQueue, worker.startTime) = ("orders", .init(seconds: 1_700_000_000))
         for (filter, holds) in [
             ("", true), ("TaskQueue = 'orders' AND StartTime > '2020-01-01T00:00:00Z'", true),
             ("TaskQueue STARTS_WITH 'x'", false),
             ("NOT (WorkerStatus = 'Running' OR TaskQueue < 'a')", false), ("HeartbeatTime IS NULL", true),
-            ("Other != 'a'", false),
+            ("DeploymentName = 'shop' AND BuildId = '7' AND Status = 'Running'", true), ("BuildId != '7'", false),
+            ("SdkName IS NULL", true),
         ] {
             XCTAssertEqual(try Condition(workers: filter).holds(worker.matches), holds, filter)
         }
+        XCTAssertThrowsError(try Condition(workers: "Other != 'a'"))
     }
 }

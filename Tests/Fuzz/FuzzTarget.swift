@@ -15,7 +15,8 @@ import RaftoralLegacy
 /// address sanitizer.
 @_cdecl("LLVMFuzzerTestOneInput")
 public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
-    FuzzTarget.chosen.run(UnsafeRawBufferPointer(start: start, count: count))
+    let bytes = UnsafeRawBufferPointer(start: start, count: count)
+    if !FuzzTokens.send(bytes) { FuzzTarget.chosen.run(bytes) }
     return 0
 }
 
@@ -25,7 +26,7 @@ enum FuzzTarget: String, CaseIterable {
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
         guard let target = FuzzTarget(rawValue: name) else {
-            let names = allCases.map(\.rawValue).joined(separator: ", ")
+            let names = (allCases.map(\.rawValue) + FuzzTokens.names).joined(separator: ", ")
             print("RAFTORAL_FUZZ_TARGET is one of \(names)")
             exit(2)
         }

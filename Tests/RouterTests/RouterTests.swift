@@ -126,6 +126,24 @@ final class RouterTests: XCTestCase {
         XCTAssertEqual(member.served.count, 1)
     }
 
+    func test_aRoleDoesNotHoldInANamespaceThatOnlyLooksTheSame() throws {
+        let member = try Member(try makeLoop(), policy: "anyone admin:caf\u{E9}")
+        XCTAssertEqual(try member.describeQueue(namespace: "caf\u{E9}").code, .notFound)
+        XCTAssertEqual(try member.describeQueue(namespace: "cafe\u{301}").code, .unauthenticated)
+    }
+
+    func test_theNamespaceOfATokenNeedsItsRole() throws {
+        let member = try Member(try makeLoop(), policy: "anyone worker:shop")
+        typealias Request = Temporal.RespondActivityTaskCompletedRequest
+        member.router.serve { (call, request: Request) in call.fail(.aborted, request.namespace) }.addNamespace = {
+            $2(Request(namespace: String(decoding: $1.taskToken, as: UTF8.self)))
+        }
+        XCTAssertEqual(
+            try member.ask(Request.methodPath, Request(taskToken: Array("shop".utf8)).encoded()).message, "shop")
+        XCTAssertEqual(
+            try member.ask(Request.methodPath, Request(taskToken: Array("bank".utf8)).encoded()).code, .unauthenticated)
+    }
+
     func test_aNodeCatchesUpBeforeItDeniesANamespace() throws {
         let member = try Member(try makeLoop())
         member.isLeader = true

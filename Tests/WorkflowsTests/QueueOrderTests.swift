@@ -250,6 +250,24 @@ final class QueueOrderTests: XCTestCase {
         XCTAssertEqual(bench.ids(), ["w4", "w5", "w6", "w7", "w8"])
     }
 
+    func test_theSearchForKeysRestsWhileAllAreAtTheirLimit() throws {
+        let bench = try makeBench()
+        bench.limit(.admission, 1, perKey: true)
+        let count = PriorityLevel.laneCountMax + 50
+        for name in ["first", "second"] { for key in 0..<count { bench.start("\(name)-\(key)", customer: "\(key)") } }
+        XCTAssertEqual(bench.ids().count, count)
+        for key in [0, 99, count - 1] {
+            for _ in 0..<8 { bench.settle() }
+            bench.group.clock.pass(.milliseconds(50))
+            bench.dispatcher.tick()
+            XCTAssertFalse(bench.group.work.step(), "nothing reads the store")
+            bench.terminate("first-\(key)")
+            XCTAssertEqual(bench.ids(), ["second-\(key)"])
+        }
+        bench.start("new", customer: "-1")
+        XCTAssertEqual(bench.ids(), ["new"])
+    }
+
     func test_eachValueOfAnAttributeHasItsLimit() throws {
         let bench = try makeBench()
         bench.limit(.admission, 1, perKey: true)

@@ -1,0 +1,124 @@
+import RaftoralBase
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+import RaftoralTransport
+import XCTest
+
+@testable import RaftoralSimulator
+
+/// What calls of Temporal's API answer and when, over virtual time. They have no deadline unless a test gives one.
+final class TemporalCallTests: XCTestCase {
+    private lazy var node = SingleNode { $0.workflow.cachedRunCountMax = 2 }
+    private let execution = Temporal.WorkflowExecution(workflowID: "w")
+
+    override func tearDown() { node.end() }
+
+    /// The status of the call, and the whole seconds until it.
+    private func end<Answer>(of call: SingleNode.Call<Answer>) -> String {
+        let (began, result) = (node.now, Result { try node.answer(to: call) })
+        let code: GRPCCode? = if case .failure(let error) = result { (error as? GRPCStatus)?.code } else { .ok }
+        return "\(code ?? .unknown) after \((node.now - began + .milliseconds(500)) / .seconds(1)) s"
+    }
+
+    func testAQueryWithoutADeadlineHasOneOf30Seconds() throws {
+        let shop = try Tenant("shop", on: node)
+        try shop.begin("w")
+        XCTAssertEqual(end(of: shop.query("w")), "failedPrecondition after 29 s")
+        XCTAssertEqual(end(of: shop.query("w", timeout: .seconds(50))), "failedPrecondition after 49 s")
+        try shop.start("tomorrow", delay: .init(seconds: 86_400))
+        XCTAssertEqual(end(of: shop.query("tomorrow")), "failedPrecondition after 0 s")
+        try shop.start("new")
+        XCTAssertEqual(end(of: shop.query("new")), "deadlineExceeded after 30 s")
+        let poll = Temporal.PollWorkflowTaskQueueRequest(namespace: "shop", taskQueue: .init(name: "w"))
+        XCTAssertEqual(end(of: node.send(poll)), "ok after 60 s")
+    }
+
+    func testARequestForTheCloseEventWaitsOnce() throws {
+        try Tenant("shop", on: node).start("w")
+        let request = Temporal.GetWorkflowExecutionHistoryRequest(
+            namespace: "shop", execution: execution, historyEventFilterType: .closeEvent)
+        let first = node.send(request)
+        XCTAssertEqual(end(of: first), "ok after 20 s")
+        XCTAssertEqual(try node.answer(to: first).nextPageToken, [])
+        let second = node.send(request)
+        node.pass(.seconds(2))
+        try node.ask(Temporal.TerminateWorkflowExecutionRequest(namespace: "shop", workflowExecution: execution))
+        XCTAssertEqual(
+            Temporal.events(of: try node.answer(to: second).history).map(\.eventType), [.workflowExecutionTerminated])
+    }
+
+    func testAWorkflowTaskAnswersOnlyTheQueriesOfItsRun() throws {
+        let (shop, bank) = (try Tenant("shop", on: node), try Tenant("bank", on: node))
+        try bank.begin("w")
+        let query = bank.query("w")
+        let token = try bank.task("w").taskToken
+        try shop.start("w")
+        let results = [
+            "\(try TaskToken(decoding: token).startedIndex.rawValue)": Temporal.WorkflowQueryResult(resultType: .failed)
+        ]
+        try node.ask(
+            Temporal.RespondWorkflowTaskCompletedRequest(
+                taskToken: shop.task("w").taskToken, queryResults: results, namespace: "shop"))
+        try node.ask(
+            Temporal.RespondQueryTaskCompletedRequest(taskToken: token, completedType: .answered, namespace: "bank"))
+        guard case .workflow(let link)? = try node.answer(to: query).link?.variant else { return XCTFail("no link") }
+        XCTAssertEqual([link.namespace, link.workflowID], ["bank", "w"])
+    }
+
+    func testAShutdownEndsOnlyThePollsOfItsNamespace() throws {
+        for name in ["shop", "bank"] { try Tenant(name, on: node).start("w") }
+        try node.ask(Temporal.ShutdownWorkerRequest(namespace: "shop", workerInstanceKey: "key"))
+        for name in ["shop", "bank"] {
+            let task = try node.ask(
+                Temporal.PollWorkflowTaskQueueRequest(
+                    namespace: name, taskQueue: .init(name: "w"), workerInstanceKey: "key"))
+            XCTAssertEqual(task.taskToken.isEmpty, name == "shop")
+        }
+    }
+
+    func testATaskTokenNamesItsNamespace() throws {
+        let shop = try Tenant("shop", on: node)
+        let activity = try shop.activityTask("w")
+        // These runs push the first one out of the cache.
+        for number in 0..<8 { try shop.start("other-\(number)") }
+        node.pass(.seconds(5))
+        try node.ask(Temporal.RespondActivityTaskCompletedRequest(taskToken: activity.taskToken))
+        try node.ask(Temporal.RespondWorkflowTaskCompletedRequest(taskToken: shop.task("w").taskToken))
+        _ = shop.query("w")
+        try node.ask(
+            Temporal.RespondQueryTaskCompletedRequest(taskToken: shop.task("w").taskToken, completedType: .answered))
+        let failure = Temporal.Failure(message: "failed").encoded()
+        try node.ask(Temporal.RespondNexusTaskFailedRequest(taskToken: shop.nexusTask("n").taskToken, failure: failure))
+    }
+
+    func testATokenOfTemporalsServerIsNotFoundUnlessItsRunIsHere() throws {
+        let runID = try XCTUnwrap(try Tenant("shop", on: node).activityTask("w").workflowExecution?.runID)
+        let other = "00000000-0000-4000-8000-000000000000"
+        for (runID, status) in [(other, "notFound"), (runID, "invalidArgument")] {
+            var token = ProtobufWriter()
+            for (number, text) in zip(UInt64(1)..., [other, "w", runID]) { token.text(number, text) }
+            let request = Temporal.RespondActivityTaskCompletedRequest(taskToken: token.bytes, namespace: "shop")
+            XCTAssertEqual(end(of: node.send(request)), "\(status) after 0 s")
+        }
+    }
+
+    func testTasksOfEachKindAdviseOnTheNumberOfPolls() throws {
+        let shop = try Tenant("shop", on: node)
+        XCTAssertNil(try shop.activityTask("a", of: 3).pollerScalingDecision)
+        XCTAssertNil(try shop.nexusTask("n", of: 3).pollerScalingDecision)
+        for id in ["1", "2"] { try shop.start(id, queue: "q") }
+        node.pass(.seconds(1))
+        for expected: Int32? in [1, nil] {
+            let advice = [
+                try shop.task("q").pollerScalingDecision,
+                try node.ask(Temporal.PollActivityTaskQueueRequest(namespace: "shop", taskQueue: .init(name: "a")))
+                    .pollerScalingDecision,
+                try node.ask(Temporal.PollNexusTaskQueueRequest(namespace: "shop", taskQueue: .init(name: "n")))
+                    .pollerScalingDecision,
+            ]
+            XCTAssertEqual(advice.map { $0?.pollRequestDeltaSuggestion }, [expected, expected, expected])
+        }
+        try shop.start("late", delay: .init(seconds: 2))
+        XCTAssertEqual(try shop.task("late").pollerScalingDecision?.pollRequestDeltaSuggestion, -1)
+    }
+}

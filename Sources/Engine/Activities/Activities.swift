@@ -34,12 +34,19 @@ extension Execution {
         return nil
     }
 
+    /// No activity has longer timeouts, so it fails in time for its workflow to react. 0: there is no bound.
+    func timeoutOfActivities(_ rules: Rules) -> Int64 {
+        shorter(
+            state.request.workflowRunTimeout.milliseconds,
+            rules.boundsActivitiesByChain ? state.request.workflowExecutionTimeout.milliseconds : 0)
+    }
+
     func schedule(
         _ asked: Temporal.ScheduleActivityTaskCommandAttributes, _ completedID: Int64, _ metadata: [UInt8],
         _ change: inout Change
     ) -> Int64 {
         var activity = asked
-        activity.fillTimeouts(runTimeout: request.workflowRunTimeout.milliseconds)
+        activity.fillTimeouts(runTimeout: timeoutOfActivities(change.rules))
         activity.retryPolicy = (asked.retryPolicy ?? Temporal.RetryPolicy()).filled
         let queue = activity.taskQueue?.name ?? ""
         activity.taskQueue = Temporal.TaskQueue(
@@ -172,7 +179,8 @@ extension Execution {
             fail(activityAt: place, .ofServer("Heartbeat details exceed size limit."), &change)
             return .heartbeat(isCancelRequested: true)
         }
-        activities.modify(place) { [now = change.now] in
+        activities.modify(place) { [now = change.now, rules = change.rules] in
+            if $0.identity.isEmpty, rules.fillsAllFields { $0.identity = heartbeat.identity }
             $0.heartbeatDetails = heartbeat.details
             $0.heartbeatMilliseconds = now
         }
@@ -283,10 +291,12 @@ extension Execution {
         // A pause interrupts the attempt. The operator who ends the pause asks for another one, if it may have two.
         // So does a reset, and without a workflow it is that next attempt which counts as the first one.
         let beginsAnew = activity.isReset && kind == .activity
-        if activity.pause != nil || beginsAnew, activity.attributes.retryPolicy?.maximumAttempts != 1,
-            decision != .never(.nonRetryableFailure)
-        {
-            decision = .after(milliseconds: 0)
+        if activity.pause != nil || beginsAnew, activity.attributes.retryPolicy?.maximumAttempts != 1 {
+            // Without a workflow, a pause only ends the wait, and a reset follows any failure.
+            let continues =
+                kind == .activity && change.rules.countsStandaloneAttempts
+                ? beginsAnew || decision.retryState == .inProgress : decision != .never(.nonRetryableFailure)
+            if continues { decision = .after(milliseconds: 0) }
         }
         guard case .after(let delay) = decision else { return decision.retryState }
         if !beginsAnew { activity.attempt += 1 }

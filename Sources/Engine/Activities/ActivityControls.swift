@@ -14,7 +14,7 @@ enum ActivityControl {
         case .pause(let request): request.names
         case .unpause(let unpause): unpause.request.names
         case .reset(let request): request.names
-        // A repetition only sets the same options again.
+        // Below protocol level 8 a repetition sets the same options again.
         case .options(let request): (request.run, request.activityID, "")
         }
     }
@@ -25,7 +25,11 @@ extension ExecutionMachine {
         let (execution, activityID, _) = control.names
         return try update(run(ofActivity: activityID, in: execution), &change) {
             run, change throws(ExecutionRejection) in
-            run.kind == .activity ? try run.controlStandalone(control, &change) : try run.apply(control, &change)
+            if let answer = run.answer(toRepeated: control, change.rules) { return answer }
+            let result =
+                run.kind == .activity ? try run.controlStandalone(control, &change) : try run.apply(control, &change)
+            run.remember(control, change.rules)
+            return result
         }
     }
 }
@@ -130,7 +134,10 @@ extension Execution {
         let asked = request.activityOptions ?? Temporal.ActivityOptions()
         var attributes = activities[place].attributes
         for path in request.updateMask?.paths ?? [] {
-            guard attributes.take(path, from: asked) else {
+            guard
+                attributes.take(path, from: asked)
+                    || change.rules.takesAllOptionPaths && attributes.take(part: path, from: asked)
+            else {
                 throw .invalid("update_mask names '\(path)', which is no option of an activity")
             }
         }
@@ -138,7 +145,10 @@ extension Execution {
         else { throw .invalid("the activity needs a start-to-close or a schedule-to-close timeout") }
         if attributes.taskQueue?.name.isEmpty ?? true { throw .invalid("the activity needs a task queue") }
         if let reason = Validation.activity(attributes) { throw .invalid(reason) }
-        attributes.fillTimeouts(runTimeout: self.request.workflowRunTimeout.milliseconds)
+        if change.rules.takesAllOptionPaths, let reason = Validation.priority(asked.priority ?? []) {
+            throw .invalid(reason)
+        }
+        attributes.fillTimeouts(runTimeout: timeoutOfActivities(change.rules))
         attributes.retryPolicy = attributes.retryPolicy?.filled
         if !change.rules.fillsAllFields, attributes.priority == [] { attributes.priority = nil }
         let addedByteCount = attributes.optionByteCount - Int(activities[place].optionByteCount)
@@ -165,6 +175,9 @@ extension Execution {
     func answeredOptions(of activity: PendingActivity, _ rules: Rules) -> Temporal.ActivityOptions {
         var options = activity.options
         options.taskQueue?.kind = .normal
+        if kind == .activity {
+            options.startDelay = .init(limit: state.executionMilliseconds - state.startedMilliseconds)
+        }
         // Only the command of a workflow tells an empty priority from none.
         if options.priority == nil, kind == .activity || !rules.fillsAllFields { options.priority = [] }
         return options
@@ -233,6 +246,23 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
         default: return false
         }
         retryPolicy = policy
+        return true
+    }
+
+    /// The paths of protocol level 8. False: no option is called so.
+    fileprivate mutating func take(part path: String, from options: Temporal.ActivityOptions) -> Bool {
+        var own = (try? Temporal.Priority(decoding: priority ?? [])) ?? .init()
+        let asked = (try? Temporal.Priority(decoding: options.priority ?? [])) ?? .init()
+        switch path {
+        case "priority.priority_key", "priority.priorityKey": own.priorityKey = asked.priorityKey
+        case "priority.fairness_key", "priority.fairnessKey": own.fairnessKey = asked.fairnessKey
+        case "priority.fairness_weight", "priority.fairnessWeight": own.fairnessWeight = asked.fairnessWeight
+        case "retry_policy.non_retryable_error_types", "retryPolicy.nonRetryableErrorTypes":
+            retryPolicy?.nonRetryableErrorTypes = options.retryPolicy?.nonRetryableErrorTypes ?? []
+            return true
+        default: return false
+        }
+        priority = own.encoded()
         return true
     }
 }

@@ -46,7 +46,7 @@ extension Execution {
         default: break
         }
         let result = try apply(control, &change)
-        standaloneActivity.controlRequestID = requestID
+        if !change.rules.remembersControls { standaloneActivity.controlRequestID = requestID }
         followQueue()
         return result
     }
@@ -66,10 +66,9 @@ extension Execution {
             milliseconds = span.milliseconds
         }
         defer { followQueue() }
-        guard case .options(var options) = try changeOptions(others, &change) else { return .done }
+        _ = try changeOptions(others, &change)
         if let milliseconds { delay(place, by: milliseconds, change) }
-        options.startDelay = .init(limit: state.executionMilliseconds - state.startedMilliseconds)
-        return .options(options)
+        return .options(answeredOptions(of: activities[place], change.rules))
     }
 
     /// Sets the start delay, which counts from the start. It has no effect once an attempt has begun.

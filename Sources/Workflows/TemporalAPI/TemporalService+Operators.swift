@@ -78,7 +78,7 @@ extension TemporalService {
                 .init(
                     request: .init(
                         workflowID: run.workflowID, activityID: id, runID: run.runID, identity: request.identity,
-                        reason: request.reason)))
+                        reason: request.reason, requestID: request.requestID)))
         } response: { _ in
             Temporal.PauseActivityResponse()
         }

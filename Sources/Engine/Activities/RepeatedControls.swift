@@ -1,0 +1,54 @@
+import RaftoralTemporalMessages
+
+// A caller that has lost its answer repeats the command. That must not undo what another operator has done since.
+extension ActivityControl {
+    /// Request ids that an activity remembers for each of pause, unpause, reset and a change of its options.
+    fileprivate static let rememberedCountMax = 8
+    fileprivate static let kindMask: Int64 = 3
+
+    /// A hash of the request id, with the kind of the command in its lowest bits. Nil: it has no request id.
+    fileprivate var fingerprint: Int64? {
+        let (kind, requestID): (Int64, String) =
+            switch self {
+            case .pause(let request): (0, request.requestID)
+            case .unpause(let unpause): (1, unpause.request.requestID)
+            case .reset(let request): (2, request.requestID)
+            case .options(let request): (3, request.requestID)
+            }
+        guard !requestID.isEmpty else { return nil }
+        var hash = StableHash()
+        hash.add(requestID)
+        return Int64(bitPattern: hash.mixed) & ~Self.kindMask | kind
+    }
+}
+
+extension Execution {
+    /// Nil: the command is new.
+    func answer(toRepeated control: ActivityControl, _ rules: Rules) -> ExecutionResult? {
+        let open = activities.place(of: control.names.activityID, rules).map { activities[$0] }
+        // Only an activity without a workflow gets commands after its end.
+        guard let activity = open ?? state.abandonedActivities.first, let fingerprint = control.fingerprint,
+            activity.controlFingerprints.contains(fingerprint)
+        else { return nil }
+        guard case .options = control else { return .done }
+        return .options(answeredOptions(of: activity, rules))
+    }
+
+    func remember(_ control: ActivityControl, _ rules: Rules) {
+        guard rules.remembersControls, let fingerprint = control.fingerprint else { return }
+        if let place = activities.place(of: control.names.activityID, rules) {
+            activities.modify(place) { $0.remember(fingerprint) }
+        } else if kind == .activity, !state.abandonedActivities.isEmpty {
+            state.abandonedActivities[0].remember(fingerprint)
+        }
+    }
+}
+
+extension PendingActivity {
+    fileprivate mutating func remember(_ fingerprint: Int64) {
+        let known = controlFingerprints
+        let alike = known.indices.filter { (known[$0] ^ fingerprint) & ActivityControl.kindMask == 0 }
+        if alike.count >= ActivityControl.rememberedCountMax { controlFingerprints.remove(at: alike[0]) }
+        controlFingerprints.append(fingerprint)
+    }
+}

@@ -32,7 +32,8 @@ extension Execution {
                 .workflowExecutionOptionsUpdatedEventAttributes(
                     .init(attachedRequestID: requestID, attachedCompletionCallbacks: callbacks))
             ],
-            links: options.attachLinks ? start.links : [], needsWorker: false, &change)
+            links: options.attachLinks ? start.links.without(linksOf: callbacks, change.rules) : [], needsWorker: false,
+            &change)
     }
 }
 
@@ -45,5 +46,13 @@ extension ExecutionState {
         } else {
             attachedRequests.append(AttachedRequest(requestID: requestID, eventID: eventID))
         }
+    }
+}
+
+extension [[UInt8]] {
+    /// A Nexus handler sends the link to its caller in the request and in the callback. The event has it once.
+    func without(linksOf callbacks: [Temporal.Callback], _ rules: Rules) -> Self {
+        guard !callbacks.isEmpty, rules.fillsAllFields else { return self }
+        return filter { link in !callbacks.contains { $0.links.contains(link) } }
     }
 }

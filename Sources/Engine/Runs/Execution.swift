@@ -261,6 +261,8 @@ public final class Execution {
         _ status: Temporal.WorkflowExecutionStatus, _ attributes: Temporal.HistoryEvent.Attributes,
         links: [[UInt8]] = [], _ change: inout Change
     ) {
+        // The failure that a task repeats stays the last one of the history.
+        if change.rules.dropsRepeatedTasks, state.workflowTask?.attempt ?? 0 > 1 { state.workflowTask = nil }
         if let task = state.workflowTask, task.startedIndex > 0 {
             let ids = storeEvents(of: task, change)
             append(

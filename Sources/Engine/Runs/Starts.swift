@@ -56,6 +56,7 @@ extension ExecutionMachine {
         guard cache[change.index] == nil else { throw .invalid("log entry \(change.index) has started a run already") }
         // A child is never refused: its parent could not end without it.
         if start.parent == nil { try requireCapacity(change) }
+        try start.requireRoomForUpdate(change)
         return try begin(start, &change)
     }
 
@@ -94,6 +95,7 @@ extension ExecutionMachine {
     ) throws(ExecutionRejection) -> ExecutionResult? {
         if start.request.terminatesExisting {
             try requireCapacity(replacing: 1, change)
+            try start.requireRoomForUpdate(change)
             let reason = Temporal.TerminateWorkflowExecutionRequest(
                 reason: "TerminateIfRunning WorkflowIdReusePolicy", identity: "history-service")
             update(run, &change) { $0.terminate(reason, &$1) }
@@ -109,6 +111,10 @@ extension ExecutionMachine {
             }
         }
         if let options = start.request.onConflictOptions {
+            if rules.checksUpdateBeforeStart, var asked = start.update?.request {
+                if options.attachCompletionCallbacks { asked.completionCallbacks += start.request.completionCallbacks }
+                try run.requireRoom(forUpdate: asked)
+            }
             try update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.attach(start.request, options, &change)
                 return .done
@@ -141,6 +147,7 @@ extension ExecutionMachine {
             chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + delay + timeout, attempt: 1,
             parent: start.parent, root: start.parent?.root, executionMilliseconds: change.now + delay,
             function: start.function)
+        state.hasCorrectedChain = rules.correctsNewChains
         state.lastCompletionResult = start.outcome?.result ?? []
         state.versioning = try versioning(for: start)
         let run = insert(state, change)
@@ -158,7 +165,7 @@ extension ExecutionMachine {
             }
             run.append(
                 .workflowExecutionStartedEventAttributes(attributes), change, userMetadata: start.request.userMetadata,
-                links: start.request.links)
+                links: start.request.links.without(linksOf: start.request.completionCallbacks, change.rules))
             if let signal = start.signal {
                 run.remember(signal: signal.requestID, change)
                 run.append(.workflowExecutionSignaledEventAttributes(signal.attributes), change, links: signal.links)

@@ -13,12 +13,26 @@ extension Execution {
     func admit(
         _ asked: Temporal.UpdateWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) {
-        let request = asked.request ?? Temporal.Request()
+        var request = asked.request ?? Temporal.Request()
+        request.links = request.links.without(linksOf: request.completionCallbacks, change.rules)
         let updateID = request.meta?.updateID ?? ""
         if let place = place(ofUpdate: updateID, change.rules), isRunning || state.updates[place].acceptedEventID > 0 {
             if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: place, change) }
             return
         }
+        try requireRoom(forUpdate: request)
+        state.updates.append(
+            WorkflowUpdate(
+                updateID: updateID, admittedIndex: change.index, request: request,
+                nexusContext: request.propagatedNexusSerializationContext))
+        if isFunction || !change.rules.discardsTasksSafely { endBackoff(change) }
+        if isFunction { return try accept(request, updateID, &change) }
+        // A first task that is due has to stay, whatever becomes of the update.
+        scheduleWorkflowTask(&change, isSpeculative: state.previousStartedEventID > 0)
+    }
+
+    /// Refuses a new update that the run cannot take.
+    func requireRoom(forUpdate request: Temporal.Request) throws(ExecutionRejection) {
         guard isRunning else { throw .notFound("workflow execution already completed") }
         if isPaused { throw .precondition("Workflow is paused. Cannot update the workflow.") }
         if isTaskFailing {
@@ -41,14 +55,6 @@ extension Execution {
             throw .exhausted("updates of \(waiting) bytes do not fit into one workflow task: try again later")
         }
         if !request.completionCallbacks.isEmpty { try requireRoom(for: request.completionCallbacks) }
-        state.updates.append(
-            WorkflowUpdate(
-                updateID: updateID, admittedIndex: change.index, request: request,
-                nexusContext: request.propagatedNexusSerializationContext))
-        if isFunction || !change.rules.discardsTasksSafely { endBackoff(change) }
-        if isFunction { return try accept(request, updateID, &change) }
-        // A first task that is due has to stay, whatever becomes of the update.
-        scheduleWorkflowTask(&change, isSpeculative: state.previousStartedEventID > 0)
     }
 
     /// The open ones are the last ones.
@@ -103,7 +109,10 @@ extension Execution {
     }
 
     func updateMessages(for task: PendingWorkflowTask) -> [Temporal.Message] {
-        updates(with: task).filter { $0.admittedEventID == 0 }.map { update in
+        let unknown = updates(with: task).filter { update in
+            update.admittedEventID == 0 && !task.deliveredUpdateIDs.contains { $0.isExactly(update.updateID) }
+        }
+        return unknown.map { update in
             Temporal.Message(
                 id: update.updateID + "/request", protocolInstanceID: update.updateID,
                 body: Temporal.AnyValue(
@@ -141,7 +150,10 @@ extension Execution {
                 if rules.boundsState, response.outcome.count > Validation.eventByteCountMax {
                     return bad("the outcome of update '\(id)' exceeds size limit.")
                 }
-            case .rejection: guard update?.request != nil else { return bad("update '\(id)' does not wait") }
+            case .rejection:
+                guard update?.request != nil, !rules.ordersUpdateAnswers || !accepted.contains(place) else {
+                    return bad("update '\(id)' does not wait")
+                }
             }
             answered.insert(place)
         }
@@ -204,6 +216,25 @@ extension Execution {
                 continue
             }
             reject(place, failure.encoded(), &change)
+        }
+    }
+}
+
+extension ExecutionCommand.Start {
+    /// Refuses an update that the new run could not take, before that run begins or ends another one.
+    func requireRoomForUpdate(_ change: borrowing Change) throws(ExecutionRejection) {
+        guard let asked = update?.request, change.rules.checksUpdateBeforeStart else { return }
+        // The first event adds run ids, defaults and the types of search attributes to the request.
+        let addedByteCount = 512 + 32 * (request.searchAttributes?.indexedFields.count ?? 0)
+        let byteCount = request.encoded().count + addedByteCount + asked.encoded().count
+        let room = function == nil ? Validation.answerByteCountMax : change.limits.historyByteCountPerRunMax
+        guard byteCount <= room else {
+            throw .invalid(
+                "the start and the update of workflow '\(request.workflowID)' have \(byteCount) bytes together, and may "
+                    + "have \(room): shorten their inputs")
+        }
+        if let reason = Validation.callbacks(request.completionCallbacks + asked.completionCallbacks) {
+            throw .invalid(reason)
         }
     }
 }

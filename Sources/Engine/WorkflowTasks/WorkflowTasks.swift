@@ -154,7 +154,7 @@ extension Execution {
         _ token: TaskToken, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         var task = try workflowTask(token)
-        task.startedIndex = 0
+        (task.startedIndex, task.deliveredUpdateIDs) = (0, [])
         state.workflowTask = task
         if !state.bufferedEvents.isEmpty {
             if task.isTransient {
@@ -176,8 +176,13 @@ extension Execution {
     ) throws(ExecutionRejection) -> ExecutionResult {
         let task = try workflowTask(completion.token)
         let request = completion.request
+        if isOverextended(task, by: request, change) {
+            timeOutWorkflowTask(&change)
+            return .refused(.notFound("workflow task heartbeat timeout"))
+        }
         let problem =
-            problem(in: request.commands, change) ?? problem(in: request.messages, request.commands, change.rules)
+            problem(in: request.commands, change) ?? problem(
+                in: request.checkedMessages(change.rules), request.commands, change.rules)
             ?? problem(in: completion.functions)
         if let problem { return try refuse(task, problem, identity: request.identity, &change) }
         restoreTimers(cancelledBy: request.commands, change)
@@ -216,14 +221,19 @@ extension Execution {
         if outcome.changesRequest { didChangeRequest() }
         nameFunctions(completion.functions)
         for message in request.messagesWithoutCommand { apply(message, &change) }
+        let isExtended = request.forceCreateNewWorkflowTask && change.rules.extendsTasks
         // An update that the worker ignores would end the backoff of one retry or cron run after the other.
-        if isRunning || successor.map({ $0.initiator != .workflow }) == true { reject(unanswered: delivered, &change) }
+        if isRunning ? !isExtended : successor.map({ $0.initiator != .workflow }) == true {
+            reject(unanswered: delivered, &change)
+        }
         guard isRunning else { return .completed(next: nil, activities: []) }
         let hasNews = flushBufferedEvents(change)
         if hasNews || request.forceCreateNewWorkflowTask { scheduleWorkflowTask(&change) }
         if hasWaitingUpdates { scheduleWorkflowTask(&change, isSpeculative: true) }
         let activities = startEagerly(outcome.eagerActivities, identity: request.identity, &change)
-        return .completed(next: startNext(for: request, &change), activities: activities)
+        let next = startNext(for: request, &change)
+        if isExtended { didExtend(task, by: request, delivered) }
+        return .completed(next: next, activities: activities)
     }
 
     /// The next task brings the events of a discarded one again. Older SDKs cannot take them twice, and many are not worth it.
@@ -333,6 +343,13 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
     /// Of several with one id the first.
     fileprivate var messagesByID: [String: Temporal.Message] {
         messages.isEmpty ? [:] : Dictionary(messages.map { ($0.id, $0) }) { first, _ in first }
+    }
+
+    /// The commands decide the order in which messages are applied.
+    fileprivate func checkedMessages(_ rules: Rules) -> [Temporal.Message] {
+        guard messages.count > 1, rules.ordersUpdateAnswers else { return messages }
+        let byID = messagesByID
+        return commands.compactMap { $0.messageID.flatMap { byID[$0] } } + messagesWithoutCommand
     }
 
     fileprivate var messagesWithoutCommand: [Temporal.Message] {

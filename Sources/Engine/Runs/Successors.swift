@@ -96,6 +96,7 @@ extension Execution {
             signalMilliseconds: self.state.signalMilliseconds.suffix(signalCount),
             inheritedSignalCount: change.rules.keepsRecentSignals ? Int64(signalCount) : 0,
             resetPoints: self.state.resetPoints)
+        state.hasCorrectedChain = self.state.hasCorrectedChain
         state.versioning = versioning(forSuccessorOn: request.taskQueue?.name ?? "", initiator)
         return Successor(
             state: state, input: request.input, header: request.header, former: self.state.runID, initiator: initiator,
@@ -182,7 +183,8 @@ extension Execution {
         next.taskQueue = Temporal.TaskQueue(name: queue.isEmpty ? next.taskQueue?.name ?? "" : queue, kind: .normal)
         if let timeout = asked.workflowRunTimeout, timeout.milliseconds > 0 { next.workflowRunTimeout = timeout }
         if let timeout = asked.workflowTaskTimeout, timeout.milliseconds > 0 { next.workflowTaskTimeout = timeout }
-        if let policy = asked.retryPolicy { next.retryPolicy = policy }
+        // A Swift workflow has no way to pass its policy on, and an older chain may rely on keeping it.
+        if asked.retryPolicy != nil || state.hasCorrectedChain && !isFunction { next.retryPolicy = asked.retryPolicy }
         next.workflowRunTimeout = Temporal.Duration(
             milliseconds: shorter(next.workflowRunTimeout.milliseconds, next.workflowExecutionTimeout.milliseconds))
         next.cronSchedule = asked.cronSchedule
@@ -190,7 +192,12 @@ extension Execution {
         next.searchAttributes = asked.searchAttributes
         next.searchAttributes?.addTypes(attributeTypes)
         var delay = asked.backoffStartInterval.milliseconds
-        if delay == 0 { delay = max(0, Self.startIntervalMin - (change.now - state.startedMilliseconds)) }
+        if change.rules.brakesEveryContinuation {
+            // An update or a signal may have ended the run's own delay early.
+            delay = max(delay, Self.startIntervalMin - max(0, change.now - state.executionMilliseconds))
+        } else if delay == 0 {
+            delay = max(0, Self.startIntervalMin - (change.now - state.startedMilliseconds))
+        }
         let successor = successor(next, attempt: 1, after: delay, .workflow, change)
         let behavior = change.rules.obeysAllFields ? asked.initialVersioningBehavior : .unspecified
         if behavior != .unspecified {

@@ -39,7 +39,7 @@ extension Execution {
         if !change.rules.obeysAllFields { child.versioningOverride = [] }
         if change.rules.recordsDetails {
             if child.workflowIDReusePolicy == .unspecified { child.workflowIDReusePolicy = .allowDuplicate }
-            child.searchAttributes?.addTypes(attributeTypes)
+            child.searchAttributes?.clean(attributeTypes, change.rules)
         }
         let initiatedID = append(
             .startChildWorkflowExecutionInitiatedEventAttributes(

@@ -13,6 +13,11 @@ extension ExecutionMachine {
         {
             throw .invalid(reason)
         }
+        if let attributes = request.searchAttributes, start.parent == nil, !attributes.areOfScheduledRun,
+            let reason = attributes.nameProblem(rules)
+        {
+            throw .invalid(reason)
+        }
         if let reason = Validation.zone(of: request.cronSchedule, among: zones) { throw .invalid(reason) }
         // Before a running workflow is terminated for it.
         if !request.versioningOverride.isEmpty { _ = try versioning(for: start) }
@@ -130,7 +135,7 @@ extension ExecutionMachine {
         var start = asked
         // A change copies the command and its request.
         if start.request.searchAttributes != nil {
-            start.request.searchAttributes?.addTypes(scope.record.searchAttributes)
+            start.request.searchAttributes?.clean(scope.record.searchAttributes, rules)
         }
         var delay = start.request.workflowStartDelay.milliseconds
         if let schedule = CronSchedule(start.request.cronSchedule, zones: zones) {

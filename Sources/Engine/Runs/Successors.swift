@@ -82,6 +82,7 @@ extension Execution {
         {
             kept.memo = try? Temporal.Memo(decoding: start.memo)
             kept.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
+            kept.searchAttributes?.clean([:], change.rules)
         }
         let signalCount = recentSignalCount(change)
         var state = ExecutionState(
@@ -190,7 +191,7 @@ extension Execution {
         next.cronSchedule = asked.cronSchedule
         next.memo = asked.memo
         next.searchAttributes = asked.searchAttributes
-        next.searchAttributes?.addTypes(attributeTypes)
+        next.searchAttributes?.clean(attributeTypes, change.rules)
         var delay = asked.backoffStartInterval.milliseconds
         if change.rules.brakesEveryContinuation {
             // An update or a signal may have ended the run's own delay early.

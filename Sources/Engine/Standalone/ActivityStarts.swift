@@ -11,12 +11,13 @@ extension ExecutionMachine {
         let request = start.request
         if scope.record.isDeprecated { throw .namespaceDeprecated(scope.name) }
         if let reason = request.searchAttributes?.problem(searchAttributes) { throw .invalid(reason) }
+        if let reason = request.searchAttributes?.nameProblem(rules) { throw .invalid(reason) }
         if let last = lookUp(.activity, id: request.activityID), try stands(last, for: request, &change) {
             return .started(last.id.index, runID: last.state.runID, isNew: false)
         }
         try requireCapacity(change)
         var attributes = request.searchAttributes
-        attributes?.addTypes(searchAttributes)
+        attributes?.clean(searchAttributes, rules)
         let delay = request.startDelay.milliseconds
         var state = ExecutionState(
             runID: start.runID,

@@ -15,12 +15,13 @@ extension ExecutionMachine {
         }
         if scope.record.isDeprecated { throw .namespaceDeprecated(scope.name) }
         if let reason = request.searchAttributes?.problem(searchAttributes) { throw .invalid(reason) }
+        if let reason = request.searchAttributes?.nameProblem(rules) { throw .invalid(reason) }
         guard endpoints[name: request.endpoint] != nil else {
             throw .notFound("could not find Nexus endpoint by name: \(request.endpoint)")
         }
         try requireCapacity(change)
         var attributes = request.searchAttributes
-        attributes?.addTypes(searchAttributes)
+        attributes?.clean(searchAttributes, rules)
         // Lists find the operation, the endpoint and the service in the columns of the type, the queue and the root.
         var state = ExecutionState(
             runID: start.runID,

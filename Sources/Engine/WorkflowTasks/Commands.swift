@@ -48,7 +48,7 @@ extension Execution {
                         workflowTaskCompletedEventID: completedID, header: marker.header, failure: marker.failure)),
                 change, userMetadata: metadata)
         case .upsertWorkflowSearchAttributesCommandAttributes(var upsert):
-            upsert.searchAttributes?.addTypes(attributeTypes)
+            upsert.searchAttributes?.clean(attributeTypes, change.rules, keepsNulls: true)
             append(
                 .upsertWorkflowSearchAttributesEventAttributes(
                     Temporal.UpsertWorkflowSearchAttributesEventAttributes(

@@ -36,6 +36,9 @@ struct ScheduleCalls {
     func createSchedule(_ call: any ServiceCall, _ request: Temporal.CreateScheduleRequest) {
         guard call.accept(unless: request.initialPatch?.problem) else { return }
         prepare(request.schedule, id: request.scheduleID, request.memo, request.searchAttributes, for: call) {
+            let rules = workflows.engine.rules
+            let problem = $0.searchAttributes?.nameProblem(rules) ?? $0.action.searchAttributes?.nameProblem(rules)
+            guard call.accept(unless: problem) else { return }
             let command = ExecutionCommand.CreateSchedule(
                 scheduleID: request.scheduleID, requestID: request.requestID, definition: $0, policies: $1, state: $2,
                 patch: request.initialPatch)

@@ -111,8 +111,8 @@ extension Schedules: Scheduler {
             throw .invalid(problem)
         }
         var typed = definition
-        typed.searchAttributes?.addTypes(engine.searchAttributes)
-        typed.action.searchAttributes?.addTypes(engine.searchAttributes)
+        typed.searchAttributes?.clean(engine.searchAttributes, engine.rules)
+        typed.action.searchAttributes?.clean(engine.searchAttributes, engine.rules)
         return typed
     }
 

@@ -44,6 +44,7 @@ struct SystemCalls {
             throw GRPCStatus(.invalidArgument, "RequestID should not be set on the request")
         }
         (request.namespace, request.requestID) = (namespace, start.requestID)
+        request.searchAttributes?.dropServerNames()
         request.links += start.links.compactMap { $0.link?.encoded() }
         return request
     }

@@ -89,11 +89,14 @@ extension Execution {
             move(to: WorkerVersion(start.version), &change)
             return .done
         }
-        return .task(try handOut(activity: place, identity: start.identity, requestID: start.requestID, change))
+        return .task(
+            try handOut(
+                activity: place, to: WorkerVersion(start.version), identity: start.identity, requestID: start.requestID,
+                change))
     }
 
     private func handOut(
-        activity place: Int, identity: String, requestID: String, _ change: borrowing Change
+        activity place: Int, to worker: WorkerVersion, identity: String, requestID: String, _ change: borrowing Change
     ) throws(ExecutionRejection) -> TaskToken {
         let (index, now, check) = (change.index, change.now, makeTokenCheck(change))
         let slot = try slot(for: activities[place], change.rules)
@@ -107,6 +110,7 @@ extension Execution {
             $0.identity = identity
             $0.requestID = requestID
         }
+        if mayBeVersioned, change.rules.countsBusyVersions { didHandOut(activity: place, to: worker) }
         return token(of: activities[place])
     }
 
@@ -126,7 +130,9 @@ extension Execution {
             guard takes(activities[place], on: taskVersion) else { continue }
             left -= fixedByteCount + history.slice(from: scheduledID, through: scheduledID).count
             if left < 0, change.rules.fillsAnswers { break }
-            if let token = try? handOut(activity: place, identity: identity, requestID: "\(change.index)", change) {
+            if let token = try? handOut(
+                activity: place, to: taskVersion, identity: identity, requestID: "\(change.index)", change)
+            {
                 tokens.append(token)
             }
         }

@@ -80,9 +80,10 @@ extension ExecutionState {
             new.behavior = !new.isInherited ? .unspecified : pin.isUnversioned ? .autoUpgrade : .pinned
             new.initialBehavior = info?.continueAsNewInitialVersioningBehavior ?? .unspecified
         case .workflowTaskCompletedEventAttributes(let end)
-        where versioningBox != nil || !end.deploymentVersion.isEmpty:
+        where versioningBox != nil || !end.deploymentVersion.isEmpty || !end.workerDeploymentName.isEmpty:
             let worker = WorkerVersion(try? Temporal.WorkerDeploymentVersion(decoding: end.deploymentVersion))
             new.didComplete(on: worker, as: end.versioningBehavior)
+            new.unversionedDeployment = worker.isUnversioned ? end.workerDeploymentName : ""
         case .workflowExecutionOptionsUpdatedEventAttributes(let options):
             new.forced = options.unsetVersioningOverride ? nil : .init(options.versioningOverride) ?? new.forced
         default: return

@@ -28,13 +28,16 @@ extension RunVersioning {
         usedVersions = Array((usedVersions + [worker.text]).suffix(Self.usedVersionCountMax))
     }
 
+    private var shown: WorkerVersion { pin.isUnversioned ? WorkerVersion(version) : pin }
+
+    package var deploymentName: String { shown.isUnversioned ? unversionedDeployment : shown.deployment }
+
     /// Adds what lists show of it.
     func add(to attributes: inout Temporal.SearchAttributes) {
-        let shown = pin.isUnversioned ? WorkerVersion(version) : pin
         func show(_ name: String, _ text: String) {
             if !text.isEmpty { attributes.indexedFields[name] = .init(text: text, type: "Keyword") }
         }
-        show("TemporalWorkerDeployment", shown.deployment)
+        show("TemporalWorkerDeployment", deploymentName)
         show("TemporalWorkerDeploymentVersion", shown.label)
         show(
             "TemporalWorkflowVersioningBehavior",
@@ -49,15 +52,23 @@ extension RunVersioning {
         pin.isUnversioned ? usedVersions.map { "versioned:\(WorkerVersion($0).build)" } : ["pinned:\(pin.label)"]
     }
 
-    package var info: Temporal.WorkflowExecutionVersioningInfo? {
-        guard !version.isEmpty || self.forced != nil || isMoving else { return nil }
-        let next = WorkerVersion(nextVersion)
+    /// The version to which the run is on its way: a worker there has its task, has failed at it, or is about to get it.
+    private func transition(with task: PendingWorkflowTask?) -> WorkerVersion? {
+        if let task, task.startedIndex > 0 || task.attempt > 1, pin.isUnversioned, !taskVersion.isExactly(version) {
+            return WorkerVersion(taskVersion)
+        }
+        return isMoving ? WorkerVersion(nextVersion) : nil
+    }
+
+    package func info(with task: PendingWorkflowTask?) -> Temporal.WorkflowExecutionVersioningInfo? {
+        let next = transition(with: task)
+        guard !version.isEmpty || self.forced != nil || next != nil else { return nil }
         var forced = self.forced
         forced?.fillOlderFields()
         return .init(
             behavior: behavior, version: version, deploymentVersion: WorkerVersion(version).message,
             versioningOverride: forced,
-            versionTransition: isMoving ? .init(version: next.legacyText, deploymentVersion: next.message) : nil,
+            versionTransition: next.map { .init(version: $0.legacyText, deploymentVersion: $0.message) },
             continueAsNewInitialVersioningBehavior: hasCompletedTask ? .unspecified : initialBehavior)
     }
 }
@@ -65,7 +76,7 @@ extension RunVersioning {
 // Which version gets the tasks of a run. The leader matches by the same rules, but the routing may change before its entry is applied.
 extension Execution {
     /// False for nearly all runs of a namespace without worker deployments.
-    private var mayBeVersioned: Bool { state.versioningBox != nil || space?.deployments != nil }
+    var mayBeVersioned: Bool { state.versioningBox != nil || space?.deployments != nil }
 
     package var route: TaskRoute {
         var route = TaskRoute(hash: workflowHash)
@@ -120,14 +131,24 @@ extension Execution {
 
     /// Takes the behavior that the worker reports, and adds it to the event.
     func recordVersion(
-        _ behavior: Temporal.VersioningBehavior, in event: inout Temporal.WorkflowTaskCompletedEventAttributes,
+        of request: Temporal.RespondWorkflowTaskCompletedRequest,
+        in event: inout Temporal.WorkflowTaskCompletedEventAttributes,
         _ change: inout Change
     ) {
-        guard var versioning = state.versioning else { return }
+        var named = ""
+        if !request.deploymentOptions.isEmpty, change.rules.fillsAllFields, taskVersion.isUnversioned {
+            named = (try? Temporal.WorkerDeploymentOptions(decoding: request.deploymentOptions))?.deploymentName ?? ""
+        }
+        guard state.versioningBox != nil || !named.isEmpty else { return }
+        var versioning = state.versioning ?? RunVersioning()
+        versioning.unversionedDeployment = named
         let (worker, before, wasMoving) = (taskVersion, route, versioning.isMoving)
-        versioning.didComplete(on: worker, as: change.injectedBugs.forgetsPins ? .autoUpgrade : behavior)
+        versioning.didComplete(
+            on: worker, as: change.injectedBugs.forgetsPins ? .autoUpgrade : request.versioningBehavior)
         state.versioning = versioning
-        (event.versioningBehavior, event.workerDeploymentName) = (versioning.behavior, worker.deployment)
+        (event.versioningBehavior, event.workerDeploymentName) = (
+            versioning.behavior, worker.isUnversioned ? named : worker.deployment
+        )
         event.deploymentVersion = worker.message?.encoded() ?? []
         if wasMoving || route != before { requeueActivities(&change) }
     }
@@ -139,6 +160,12 @@ extension Execution {
         for activity in activities where activity.isWaiting {
             change.effects.append(.activityQueued(id.index, scheduledEventID: activity.scheduledEventID))
         }
+    }
+
+    func didHandOut(activity place: Int, to worker: WorkerVersion) {
+        activities.modify(place) { $0.version = worker.text }
+        // The machine counts only runs that have one.
+        if !worker.isUnversioned, state.versioningBox == nil { state.versioning = RunVersioning() }
     }
 
     func takes(_ activity: PendingActivity, on worker: WorkerVersion) -> Bool {

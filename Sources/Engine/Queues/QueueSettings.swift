@@ -22,6 +22,17 @@ extension QueueSettings {
 
     package var holdsTasksBack: Bool { isLimited || tasksPerSecond != nil || tasksPerSecondPerKey != nil }
 
+    fileprivate var hasEffect: Bool { holdsTasksBack || !config.fairnessWeightOverrides.isEmpty }
+
+    /// An operator has said why a limit of the task queue was set or lifted.
+    fileprivate var hasReason: Bool {
+        let notes = [
+            config.queueRateLimit?.metadata, config.fairnessKeysRateLimitDefault?.metadata,
+            config.queueConcurrencyLimit?.metadata,
+        ]
+        return kind != .admission && notes.contains { $0?.reason.isEmpty == false }
+    }
+
     fileprivate mutating func apply(_ command: ExecutionCommand.ConfigureQueue, at milliseconds: Int64) {
         let request = command.request
         func metadata(_ reason: String) -> Temporal.ConfigMetadata {
@@ -72,7 +83,25 @@ extension ExecutionMachine {
         if new.kind == .admission, !old.isLimited || !new.attribute.isExactly(old.attribute) {
             (new.countingIndex, namespaces.mayBeCounting) = (change.index, true)
         }
-        try keep(new, &change)
+        guard rules.keepsLiftedLimits else { return try keep(new, &change) }
+        // The reasons of lifted limits never take the room of a setting, and never keep a limit from being lifted.
+        do throws(ExecutionRejection) { try keep(new, forItsReason: new.hasReason, &change) } catch {
+            guard case .precondition = error else { throw error }
+            if new.hasEffect {
+                let isFull = scope.record.queues.count >= QueueSettings.countMax
+                for namespace in isFull ? [scope] : namespaces.all { forgetLiftedLimits(of: namespace, &change) }
+            }
+            try keep(new, &change)
+        }
+    }
+
+    private func forgetLiftedLimits(of namespace: Namespace, _ change: inout Change) {
+        for settings in namespace.record.queues where !settings.hasEffect {
+            namespace.settingsByteCount -= settings.encoded().count
+            namespaces.changed.insert(namespace.number)
+            change.effects.append(.queueChanged(namespace.number, settings.kind, settings.name))
+        }
+        namespace.record.queues.removeAll { !$0.hasEffect }
     }
 
     func apply(_ end: ExecutionCommand.EndCount, _ change: inout Change) throws(ExecutionRejection) {
@@ -83,11 +112,13 @@ extension ExecutionMachine {
         try keep(settings, &change)
     }
 
-    private func keep(_ settings: QueueSettings, _ change: inout Change) throws(ExecutionRejection) {
+    private func keep(_ settings: QueueSettings, forItsReason: Bool = false, _ change: inout Change)
+        throws(ExecutionRejection)
+    {
         var queues = scope.record.queues
         let (place, isFound) = scope.place(ofSettings: settings.kind, settings.name)
         var addedByteCount = isFound ? -queues.remove(at: place).encoded().count : 0
-        if settings.holdsTasksBack || !settings.config.fairnessWeightOverrides.isEmpty {
+        if settings.hasEffect || forItsReason {
             queues.insert(settings, at: place)
             addedByteCount += settings.encoded().count
         }

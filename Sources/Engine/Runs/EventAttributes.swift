@@ -156,6 +156,55 @@ extension Temporal.HistoryEvent.Attributes {
         }
     }
 
+    /// An event about another workflow gets the id of the namespace, which is always that of its own run.
+    func naming(_ namespace: @autoclosure () -> String) -> Self {
+        switch self {
+        case .startChildWorkflowExecutionInitiatedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .startChildWorkflowExecutionInitiatedEventAttributes(event)
+        case .startChildWorkflowExecutionFailedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .startChildWorkflowExecutionFailedEventAttributes(event)
+        case .childWorkflowExecutionStartedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .childWorkflowExecutionStartedEventAttributes(event)
+        case .childWorkflowExecutionCompletedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .childWorkflowExecutionCompletedEventAttributes(event)
+        case .childWorkflowExecutionFailedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .childWorkflowExecutionFailedEventAttributes(event)
+        case .childWorkflowExecutionCanceledEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .childWorkflowExecutionCanceledEventAttributes(event)
+        case .childWorkflowExecutionTimedOutEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .childWorkflowExecutionTimedOutEventAttributes(event)
+        case .childWorkflowExecutionTerminatedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .childWorkflowExecutionTerminatedEventAttributes(event)
+        case .signalExternalWorkflowExecutionInitiatedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .signalExternalWorkflowExecutionInitiatedEventAttributes(event)
+        case .signalExternalWorkflowExecutionFailedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .signalExternalWorkflowExecutionFailedEventAttributes(event)
+        case .externalWorkflowExecutionSignaledEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .externalWorkflowExecutionSignaledEventAttributes(event)
+        case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(event)
+        case .requestCancelExternalWorkflowExecutionFailedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .requestCancelExternalWorkflowExecutionFailedEventAttributes(event)
+        case .externalWorkflowExecutionCancelRequestedEventAttributes(var event):
+            event.namespaceID = namespace()
+            return .externalWorkflowExecutionCancelRequestedEventAttributes(event)
+        default: return self
+        }
+    }
+
     /// Of an event that may be buffered.
     var payloadByteCount: Int {
         switch self {

@@ -81,6 +81,7 @@ public final class Execution {
     }
 
     public var namespace: String { space?.name ?? defaultNamespace }
+    package var namespaceID: String { space?.record.id ?? "" }
     var attributeTypes: SearchAttributeTypes { space?.record.searchAttributes ?? [:] }
 
     public var request: Temporal.StartWorkflowExecutionRequest { state.request }
@@ -100,7 +101,16 @@ public final class Execution {
         _ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change, userMetadata: [UInt8] = [],
         links: [[UInt8]] = []
     ) -> Int64 {
-        add(attributes, at: change.now, index: taskID(change), userMetadata: userMetadata, links: links)
+        add(noted(attributes, change), at: change.now, index: taskID(change), userMetadata: userMetadata, links: links)
+    }
+
+    /// Takes note of an event that enters the history now, and completes it.
+    private func noted(
+        _ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change
+    ) -> Temporal.HistoryEvent.Attributes {
+        guard change.rules.fillsAllFields else { return attributes }
+        countExternalPayloads(in: attributes)
+        return attributes.naming(namespaceID)
     }
 
     /// Adds events of the outside world, at once or once the workflow task that is out has ended, and has a worker look at them.
@@ -165,7 +175,7 @@ public final class Execution {
         _ attributes: Temporal.HistoryEvent.Attributes, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change,
         time: Temporal.Timestamp? = nil, links: [[UInt8]] = []
     ) {
-        var attributes = attributes
+        var attributes = noted(attributes, change)
         if let activity = attributes.endedActivity, let started = startedIDs[activity] {
             attributes.setStartedEventID(started)
         }
@@ -293,8 +303,10 @@ public final class Execution {
             ? history.byteCount >= 2 * change.limits.historyByteCountPerRunMax
             : history.count >= Self.eventCountMax || history.byteCount >= Self.historyByteCountMax
         guard isTooLong else { return }
+        let exceeded = isFunction || history.byteCount >= Self.historyByteCountMax ? "size" : "count"
         let attributes = Temporal.WorkflowExecutionTerminatedEventAttributes(
-            reason: "Workflow history size / count exceeds limit.", identity: "history-service")
+            reason: "Workflow history \(change.rules.fillsAllFields ? exceeded : "size / count") exceeds limit.",
+            identity: "history-service")
         closeForcibly(.terminated, .workflowExecutionTerminatedEventAttributes(attributes), &change)
     }
 

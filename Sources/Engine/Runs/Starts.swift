@@ -210,7 +210,6 @@ extension Execution {
         _ request: Temporal.StartWorkflowExecutionRequest, _ rules: Rules
     ) -> Temporal.WorkflowExecutionStartedEventAttributes {
         let executionTimeout = request.workflowExecutionTimeout.milliseconds
-        let runTimeout = shorter(request.workflowRunTimeout.milliseconds, executionTimeout)
         let delay = state.firstTaskMilliseconds - state.startedMilliseconds
         let parent = state.parent
         var attributes = Temporal.WorkflowExecutionStartedEventAttributes(
@@ -218,8 +217,7 @@ extension Execution {
             parentWorkflowExecution: parent?.execution, parentInitiatedEventID: parent?.initiatedEventID ?? 0,
             taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal), input: request.input,
             workflowExecutionTimeout: Temporal.Duration(limit: executionTimeout),
-            workflowRunTimeout: request.workflowRunTimeout == nil
-                ? .init(limit: runTimeout) : .init(milliseconds: runTimeout),
+            workflowRunTimeout: request.effectiveRunTimeout,
             workflowTaskTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
             originalExecutionRunID: state.runID, identity: request.identity, firstExecutionRunID: state.firstRunID,
             retryPolicy: rules.recordsDetails ? request.retryPolicy?.filled : request.retryPolicy,
@@ -233,6 +231,7 @@ extension Execution {
             rootWorkflowExecution: state.root, priority: request.priority,
             completionCallbacks: state.callbacks.map(\.callback),
             propagatedNexusSerializationContext: request.propagatedNexusSerializationContext)
+        if parent != nil, rules.fillsAllFields { attributes.parentWorkflowNamespaceID = namespaceID }
         state.versioning?.record(in: &attributes)
         return attributes
     }
@@ -252,6 +251,12 @@ extension Temporal.StartWorkflowExecutionRequest {
         kept.completionCallbacks = []
         kept.onConflictOptions = nil
         return kept
+    }
+
+    /// It is no longer than the execution timeout. Nil: the start has set neither.
+    package var effectiveRunTimeout: Temporal.Duration? {
+        let timeout = shorter(workflowRunTimeout.milliseconds, workflowExecutionTimeout.milliseconds)
+        return workflowRunTimeout == nil ? .init(limit: timeout) : .init(milliseconds: timeout)
     }
 
     fileprivate var terminatesExisting: Bool {

@@ -74,7 +74,8 @@ extension Execution {
         Temporal.WorkflowTaskStartedEventAttributes(
             scheduledEventID: scheduled, identity: task.identity, requestID: task.requestID,
             suggestContinueAsNew: task.suggestsContinueAsNew, historySizeBytes: task.historyByteCount,
-            targetWorkerDeploymentVersionChanged: state.versioning?.isTargetChanged ?? false)
+            targetWorkerDeploymentVersionChanged: state.versioning?.isTargetChanged ?? false,
+            suggestContinueAsNewReasons: task.reasonsToContinue)
     }
 
     /// Puts the events of a task that ends into the history, as far as they are not there yet.
@@ -139,6 +140,10 @@ extension Execution {
         task.historyByteCount = Int64(history.byteCount)
         task.suggestsContinueAsNew =
             history.count >= Self.suggestedEventCountMax || history.byteCount >= Self.suggestedByteCountMax
+        if task.suggestsContinueAsNew || !state.updates.isEmpty, change.rules.fillsAllFields {
+            task.reasonsToContinue = reasonsToContinue
+            task.suggestsContinueAsNew = !task.reasonsToContinue.isEmpty
+        }
         state.workflowTask = task
         didHandOut(to: workflowVersion)
         return token(of: task)
@@ -148,6 +153,16 @@ extension Execution {
     private static var suggestedEventCountMax: Int64 { 4_096 }
     /// The size of a history from which workers get the suggestion to continue as new.
     private static var suggestedByteCountMax: Int { 4 << 20 }
+    /// Updates of a run from which workers get the suggestion to continue as new.
+    private static var suggestedUpdateCountMax: Int { 1_800 }
+
+    private var reasonsToContinue: [Temporal.SuggestContinueAsNewReason] {
+        var reasons: [Temporal.SuggestContinueAsNewReason] = []
+        if history.byteCount >= Self.suggestedByteCountMax { reasons.append(.historySizeTooLarge) }
+        if history.count >= Self.suggestedEventCountMax { reasons.append(.tooManyHistoryEvents) }
+        if state.updates.count >= Self.suggestedUpdateCountMax { reasons.append(.tooManyUpdates) }
+        return reasons
+    }
 
     /// The worker was gone before the task came to it. Another one gets it, with what has happened meanwhile.
     func returnWorkflowTask(
@@ -201,7 +216,7 @@ extension Execution {
             scheduledEventID: ids.scheduled, startedEventID: ids.started, identity: request.identity,
             binaryChecksum: request.binaryChecksum, workerVersion: request.build,
             sdkMetadata: request.sdkMetadata, meteringMetadata: request.meteringMetadata)
-        recordVersion(request.versioningBehavior, in: &completed, &change)
+        recordVersion(of: request, in: &completed, &change)
         let completedID = append(.workflowTaskCompletedEventAttributes(completed), change)
         if change.rules.recordsDetails { addResetPoint(request, completedID, change) }
         state.previousStartedEventID = ids.started

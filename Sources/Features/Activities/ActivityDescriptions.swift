@@ -90,7 +90,8 @@ extension Execution {
             searchAttributes: listed.searchAttributes, canceledReason: own.cancellation?.reason ?? "",
             totalHeartbeatCount: own.heartbeatCount,
             startDelay: .init(limit: state.executionMilliseconds - state.startedMilliseconds),
-            executionTime: listed.executionTime, propagatedNexusSerializationContext: own.nexusContext)
+            executionTime: listed.executionTime, propagatedNexusSerializationContext: own.nexusContext,
+            lastDeploymentVersion: WorkerVersion(activity.version).message?.encoded() ?? [])
     }
 
     /// Nil for 0, which stands for never.

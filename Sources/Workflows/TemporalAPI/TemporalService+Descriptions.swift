@@ -20,7 +20,7 @@ extension Execution {
             startTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
             closeTime: isRunning ? nil : Temporal.Timestamp(milliseconds: closed), status: shownStatus,
             historyLength: isRunning ? lastingEventCount : state.eventCount,
-            parentExecution: state.parent?.execution,
+            parentNamespaceID: state.parent == nil ? "" : namespaceID, parentExecution: state.parent?.execution,
             executionTime: Temporal.Timestamp(milliseconds: state.executionMilliseconds),
             memo: request.memo?.encoded() ?? [], searchAttributes: shownSearchAttributes?.encoded() ?? [],
             taskQueue: request.taskQueue?.name ?? "", stateTransitionCount: state.transitionCount,
@@ -28,8 +28,9 @@ extension Execution {
             executionDuration: isRunning
                 ? nil : Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds)),
             rootExecution: root, firstRunID: state.firstRunID, priority: request.priority,
-            versioningInfo: state.versioning?.info?.encoded() ?? [],
-            workerDeploymentName: WorkerVersion(state.versioning?.version ?? "").deployment)
+            versioningInfo: state.versioning?.info(with: state.workflowTask)?.encoded() ?? [],
+            workerDeploymentName: state.versioning?.deploymentName ?? "",
+            externalPayloadSizeBytes: state.externalPayloadByteCount, externalPayloadCount: state.externalPayloadCount)
     }
 
     /// Heartbeat details and failures are left out once they would make the answer too large.
@@ -45,7 +46,6 @@ extension Execution {
 
     fileprivate var description: Temporal.DescribeWorkflowExecutionResponse {
         let executionTimeout = request.workflowExecutionTimeout.milliseconds
-        let runTimeout = request.workflowRunTimeout.milliseconds
         var info = info
         info.autoResetPoints = Temporal.ResetPoints(points: state.resetPoints)
         info.mostRecentWorkerVersionStamp = state.resetPoints.prefix(Int(state.buildPlace)).last.map {
@@ -54,8 +54,8 @@ extension Execution {
         return Temporal.DescribeWorkflowExecutionResponse(
             executionConfig: Temporal.WorkflowExecutionConfig(
                 taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
-                workflowExecutionTimeout: request.workflowExecutionTimeout ?? Temporal.Duration(),
-                workflowRunTimeout: Temporal.Duration(milliseconds: runTimeout == 0 ? executionTimeout : runTimeout),
+                workflowExecutionTimeout: request.workflowExecutionTimeout,
+                workflowRunTimeout: request.effectiveRunTimeout,
                 defaultWorkflowTaskTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
                 userMetadata: request.userMetadata),
             workflowExecutionInfo: info, pendingActivities: describedActivities,
@@ -127,7 +127,8 @@ extension PendingActivity {
                 Temporal.PendingActivityInfo.PauseInfo(
                     pauseTime: time($0.milliseconds),
                     pausedBy: .manual(.init(identity: $0.identity, reason: $0.reason)))
-            }, activityOptions: options)
+            }, activityOptions: options, lastWorkerDeploymentVersion: version,
+            lastDeploymentVersion: WorkerVersion(version).message)
     }
 }
 

@@ -1,0 +1,143 @@
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+// SDKs can store large values elsewhere, and send payloads that refer to them. A run counts those in its history.
+extension Execution {
+    func countExternalPayloads(in event: Temporal.HistoryEvent.Attributes) {
+        switch event {
+        case .workflowExecutionStartedEventAttributes(let start):
+            count(input: start.input, header: start.header)
+            count(start.memo, .map)
+            count(start.lastCompletionResult, .list)
+            count(start.continuedFailure, .failure)
+        case .workflowExecutionContinuedAsNewEventAttributes(let next):
+            count(input: next.input, header: next.header)
+            count(next.memo, .map)
+        case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
+            count(input: child.input, header: child.header)
+            for (_, value) in child.memo?.fields ?? [:] { count(value, .payload) }
+        case .workflowPropertiesModifiedEventAttributes(let change):
+            for (_, value) in change.upsertedMemo?.fields ?? [:] { count(value, .payload) }
+        case .markerRecordedEventAttributes(let marker):
+            for value in marker.details.values { count(value, .list) }
+            count(marker.header, .map)
+            count(marker.failure, .failure)
+        case .activityTaskScheduledEventAttributes(let call): count(input: call.input, header: call.header)
+        case .workflowExecutionSignaledEventAttributes(let call): count(input: call.input, header: call.header)
+        case .signalExternalWorkflowExecutionInitiatedEventAttributes(let call):
+            count(input: call.input, header: call.header)
+        case .childWorkflowExecutionStartedEventAttributes(let start): count(start.header, .map)
+        case .activityTaskStartedEventAttributes(let start): count(start.lastFailure, .failure)
+        case .nexusOperationScheduledEventAttributes(let call): count(call.input, .payload)
+        case .workflowExecutionUpdateAdmittedEventAttributes(let update): count(update.request, .update)
+        case .workflowExecutionUpdateAcceptedEventAttributes(let update): count(update.acceptedRequest, .update)
+        case .workflowExecutionUpdateCompletedEventAttributes(let end): count(end.outcome, .outcome)
+        case .workflowExecutionCompletedEventAttributes(let end): count(end.result, .list)
+        case .workflowExecutionFailedEventAttributes(let end): count(end.failure, .failure)
+        case .workflowExecutionCanceledEventAttributes(let end): count(end.details, .list)
+        case .workflowExecutionTerminatedEventAttributes(let end): count(end.details, .list)
+        case .workflowTaskFailedEventAttributes(let end): count(end.failure, .failure)
+        case .activityTaskCompletedEventAttributes(let end): count(end.result, .list)
+        case .activityTaskFailedEventAttributes(let end): count(end.failure, .failure)
+        case .activityTaskTimedOutEventAttributes(let end): count(end.failure, .failure)
+        case .activityTaskCanceledEventAttributes(let end): count(end.details, .list)
+        case .childWorkflowExecutionCompletedEventAttributes(let end): count(end.result, .list)
+        case .childWorkflowExecutionFailedEventAttributes(let end): count(end.failure, .failure)
+        case .childWorkflowExecutionCanceledEventAttributes(let end): count(end.details, .list)
+        case .nexusOperationCompletedEventAttributes(let end): count(end.result, .payload)
+        case .nexusOperationFailedEventAttributes(let end): count(end.failure, .failure)
+        case .nexusOperationCanceledEventAttributes(let end): count(end.failure, .failure)
+        case .nexusOperationCancelRequestFailedEventAttributes(let end): count(end.failure, .failure)
+        default: break
+        }
+    }
+
+    /// For the new run of a reset, which begins with a part of another history.
+    func inheritDetails(of base: Execution) {
+        state.hasCorrectedChain = base.state.hasCorrectedChain
+        guard base.state.externalPayloadCount > 0 else { return }
+        for id in 1..<history.nextEventID {
+            if let event = history.event(id)?.attributes { countExternalPayloads(in: event) }
+        }
+    }
+
+    private func count(input: [UInt8], header: [UInt8]) {
+        count(input, .list)
+        count(header, .map)
+    }
+
+    @inline(__always)
+    private func count(_ bytes: [UInt8], _ holder: PayloadHolder) {
+        if !bytes.isEmpty { bytes.withUnsafeBytes { count($0, holder, depth: 0) } }
+    }
+
+    /// Nearly every event passes here, so nothing is decoded or copied.
+    private func count(_ bytes: UnsafeRawBufferPointer, _ holder: PayloadHolder, depth: Int) {
+        guard holder != .reference else { return count(reference: Array(bytes)) }
+        guard depth < PayloadHolder.depthMax else { return }
+        bytes.forEachProtobufField { field, content in
+            if let inner = holder.holder(in: field) { count(content, inner, depth: depth + 1) }
+        }
+    }
+
+    private func count(reference: [UInt8]) {
+        state.externalPayloadCount += 1
+        var fields = ProtobufFields(reference[...])
+        while let (field, value) = try? fields.next() {
+            guard field == 1, case .number(let size) = value else { continue }
+            // The size is the caller's claim, and may be any number.
+            let room = Int64.max - state.externalPayloadByteCount
+            state.externalPayloadByteCount += min(max(0, Int64(bitPattern: size)), room)
+        }
+    }
+}
+
+/// The messages of Temporal's API that lead to `Payload.ExternalPayloadDetails`, which is `reference`.
+private enum PayloadHolder {
+    case reference, payload, list, map, mapEntry, update, updateInput, outcome
+    case failure, applicationFailure, timeoutFailure, otherFailure
+
+    /// Levels of messages within an event in which external payloads are counted.
+    static let depthMax = 100
+
+    /// Nil: the field has no payloads.
+    func holder(in field: UInt64) -> Self? {
+        switch (self, field) {
+        case (.payload, 3): .reference
+        case (.list, 1), (.mapEntry, 2), (.failure, 20): .payload
+        case (.updateInput, 3), (.outcome, 1), (.applicationFailure, 3), (.timeoutFailure, 2), (.otherFailure, 1): .list
+        case (.map, 1): .mapEntry
+        case (.update, 2): .updateInput
+        case (.updateInput, 1): .map
+        case (.outcome, 2), (.failure, 4): .failure
+        case (.failure, 5): .applicationFailure
+        case (.failure, 6): .timeoutFailure
+        case (.failure, 7), (.failure, 10): .otherFailure
+        default: nil
+        }
+    }
+}
+
+extension UnsafeRawBufferPointer {
+    /// Visits the fields that have a length. It stops at a field of fixed size, which no holder of payloads has.
+    @inline(__always)
+    fileprivate func forEachProtobufField(_ body: (UInt64, Self) -> Void) {
+        var place = 0
+        while let key = varint(at: &place), let value = varint(at: &place) {
+            if key & 7 == 0 { continue }
+            guard key & 7 == 2, value <= UInt64(count - place) else { return }
+            body(key >> 3, Self(rebasing: self[place..<(place + Int(value))]))
+            place += Int(value)
+        }
+    }
+
+    private func varint(at place: inout Int) -> UInt64? {
+        var (value, shift): (UInt64, UInt64) = (0, 0)
+        while place < count, shift < 64 {
+            value |= UInt64(self[place] & 0x7F) &<< shift
+            (place, shift) = (place + 1, shift + 7)
+            if self[place - 1] < 0x80 { return value }
+        }
+        return nil
+    }
+}

@@ -4,11 +4,13 @@ import RaftoralTemporalMessages
 // The version on which a new run begins: children, continue-as-new, retries, cron runs and resets.
 extension Execution {
     /// For a child or a run that continues this one. It inherits a version only on a queue of that version.
-    func versioning(forRunOn queue: String, _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified)
-        -> RunVersioning?
-    {
+    /// - Parameter withOneTime: whether it inherits a one-time override, too.
+    func versioning(
+        forRunOn queue: String, _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified,
+        withOneTime: Bool = false
+    ) -> RunVersioning? {
         guard let own = state.versioning else { return nil }
-        let override = own.forced?.isPinned == true ? own.forced : nil
+        let override = own.forced.flatMap { $0.isPinned || withOneTime && !$0.isAutoUpgrade ? $0 : nil }
         let version = override?.target ?? WorkerVersion(own.version)
         guard !version.isUnversioned,
             queue.isExactly(request.taskQueue?.name ?? "") || space?.has(queue, .workflow, in: version) == true
@@ -42,7 +44,8 @@ extension ExecutionMachine {
     func versioning(for start: ExecutionCommand.Start) throws(ExecutionRejection) -> RunVersioning? {
         guard start.parent != nil || !start.request.versioningOverride.isEmpty, rules.readsStore else { return nil }
         let queue = start.request.taskQueue?.name ?? ""
-        let inherited = start.parent.flatMap { cache[$0.run] }?.versioning(forRunOn: queue)
+        let inherited = start.parent.flatMap { cache[$0.run] }?
+            .versioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)
         guard let override = try scope.checked(start.request.versioningOverride, on: queue, pin: .unversioned) else {
             return inherited
         }

@@ -25,6 +25,14 @@ extension TemporalService {
         let join = JoinVersion(
             version: version.text, queue: VersionQueue(name: poller.key.name, type: type), identity: poller.identity)
         dispatcher.propose(workflows.command(.join(join), in: namespace), in: namespace) { result in
+            // Workers end at FAILED_PRECONDITION, but room comes back when an old version is unused or deleted.
+            if case .success(.refused(.precondition(let reason))) = result,
+                engine.namespaces[namespace]?.deployments?[version.deployment]?.place(of: version.build) == nil
+            {
+                return dispatcher.knowsPollers
+                    ? call.fail(.resourceExhausted, reason)
+                    : call.fail(.unavailable, "\(reason). Or wait until the new leader knows which versions are unused")
+            }
             if call.succeeded(result) != nil, !endsPoll(call, of: poller.workerKey, in: namespace) { poll() }
         }
     }

@@ -11,7 +11,7 @@ extension ExecutionMachine {
         let old = scope.deployments?[name]
         var edit = DeploymentEdit(
             name: name, record: old, index: change.index, now: change.now, namespace: scope.number,
-            runCounts: scope.deployments?.runCounts ?? [:], unpolledBuilds: command.unpolledBuildIDs)
+            runCounts: scope.deployments?.runCounts ?? [:], unpolledBuilds: command.unpolledBuildIDs, rules: rules)
         switch action {
         case .join(let join): try edit.apply(join)
         case .create(let request): try edit.apply(request)
@@ -59,6 +59,7 @@ private struct DeploymentEdit {
     let namespace: Namespace.Number
     let runCounts: [VersionUse: Int]
     let unpolledBuilds: [String]
+    let rules: Rules
 
     private func existing() throws(ExecutionRejection) -> DeploymentRecord {
         guard let record else { throw .noDeployment(name) }
@@ -153,9 +154,10 @@ private struct DeploymentEdit {
             )
         }
         guard request.skipDrainage || pinnedCount(version.build) == 0 else {
+            let others = rules.countsBusyVersions ? ", or have tasks that it executes" : ""
             throw .precondition(
                 "version '\(version.label)' cannot be deleted since it is draining: \(pinnedCount(version.build)) open "
-                    + "workflows are pinned to it. Wait for them, or move them")
+                    + "workflows are pinned to it\(others). Wait for them, or move them")
         }
         new.versions.remove(at: place)
         if !request.identity.isEmpty { new.modifier = request.identity }

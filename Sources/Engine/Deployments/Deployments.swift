@@ -4,7 +4,7 @@ import RaftoralTemporalMessages
 /// How an open run depends on a version.
 package struct VersionUse: Hashable, Comparable, Sendable {
     package let version: WorkerVersion
-    /// False: the run has last been there, and its next task goes to its target.
+    /// False: the run has last been there, the version executes nothing of it, and its next task goes to its target.
     package let isPinned: Bool
 
     static let unversioned = VersionUse(.unversioned, isPinned: false)
@@ -162,10 +162,14 @@ extension ExecutionMachine {
 
     /// Brings the counts up to a run that has changed. They make the drainage of a version exact.
     func countVersion(of run: Execution, _ change: inout Change) {
-        let (old, new) = (run.countedVersion, run.versionUse)
-        guard old != new, let namespace = run.space else { return }
-        run.countedVersion = new
-        for (use, step) in [(old, -1), (new, 1)] where !use.version.isUnversioned {
+        let (own, wereBusy) = (run.versionUse, run.countedBusyVersions)
+        let busy = rules.countsBusyVersions ? run.busyVersions(besides: own) : []
+        guard run.countedVersion != own || wereBusy != busy, let namespace = run.space else { return }
+        let (old, new) = ([run.countedVersion] + wereBusy, [own] + busy)
+        run.countedVersion = own
+        if wereBusy != busy { run.state.versioning?.busyVersions = busy.map(\.version.text) }
+        let (ended, begun) = (old.filter { !new.contains($0) }, new.filter { !old.contains($0) })
+        for (use, step) in ended.map({ ($0, -1) }) + begun.map({ ($0, 1) }) where !use.version.isUnversioned {
             let deployments = namespace.madeDeployments
             let before = deployments.runCounts[use] ?? 0
             let after = max(0, before + step)

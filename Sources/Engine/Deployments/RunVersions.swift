@@ -105,6 +105,24 @@ extension Execution {
         return VersionUse(WorkerVersion(isTaskOut ? versioning.taskVersion : versioning.version), isPinned: isTaskOut)
     }
 
+    /// The versions whose workers execute a task of the run, in order. It counts as pinned to them, too.
+    func busyVersions(besides own: VersionUse) -> [VersionUse] {
+        var busy: [VersionUse] = []
+        func add(_ version: WorkerVersion) {
+            let use = VersionUse(version, isPinned: true)
+            if !version.isUnversioned, use != own, !busy.contains(use) { busy.append(use) }
+        }
+        // An override may have pinned the run to another version meanwhile.
+        if isTaskOut { add(taskVersion) }
+        for activity in activities where activity.startedIndex > 0 { add(WorkerVersion(activity.version)) }
+        return busy.ordered()
+    }
+
+    /// The state has them, because a run from before protocol level 8 is counted only with its next change.
+    package var countedBusyVersions: [VersionUse] {
+        state.versioning?.busyVersions.map { VersionUse(WorkerVersion($0), isPinned: true) } ?? []
+    }
+
     // MARK: - Workflow tasks
 
     /// Of the worker that has the workflow task, or has had the last one.

@@ -19,7 +19,8 @@
     X(INFO_PRIVATE, 0x100015) X(PROTO_HTTP, 1) X(PROTO_HTTPS, 2) X(_HTTP_VERSION_1_1, 2) X(_SSLVERSION_TLSv1_2, 6) \
     X(_GLOBAL_DEFAULT, 3) X(_ERROR_SIZE, 256) X(MSG_DONE, 1) X(_POLL_IN, raftoral_curl_readable) \
     X(_POLL_OUT, raftoral_curl_writable) X(_POLL_REMOVE, raftoral_curl_remove) X(_CSELECT_IN, raftoral_curl_readable) \
-    X(_CSELECT_OUT, raftoral_curl_writable) X(_SOCKET_TIMEOUT, raftoral_curl_no_socket)
+    X(_CSELECT_OUT, raftoral_curl_writable) X(_SOCKET_TIMEOUT, raftoral_curl_no_socket) \
+    X(OPT_ACCEPT_ENCODING, 10102) X(E_PEER_FAILED_VERIFICATION, 60) X(E_SSL_CACERT_BADFILE, 77)
 #define DECLARE(name, value) k##name = value,
 enum { CONSTANTS(DECLARE) kINFO_CAPATH = 0x10003E };
 
@@ -127,21 +128,23 @@ static bool append(void **list, const char *line) {
 
 #define SET(option, value) (curl.easy_setopt(easy, kOPT_##option, value) == 0)
 
-static bool set_authorities(void *easy, const char *ca_file) {
+static bool set_authorities(void *easy, const char *ca_file, bool uses_bundle) {
     if (ca_file) {
         // A libcurl without folders of authorities refuses the option.
         (void)SET(CAPATH, (char *)NULL);
         return SET(CAINFO, ca_file);
     }
-    // Of the system's folder OpenSSL reads one certificate. Parsing the system's bundle takes tens of milliseconds.
+    // Of the system's folder OpenSSL reads one certificate. Parsing the system's bundle takes tens of milliseconds, and libcurl
+    // keeps the result for later connections only if it has no folder beside it.
     char *folder = NULL;
     bool has_folder = curl.easy_getinfo(easy, kINFO_CAPATH, &folder) == 0 && folder && access(folder, X_OK) == 0;
-    return !has_folder || SET(CAINFO, (char *)NULL);
+    return !has_folder || (uses_bundle ? SET(CAPATH, (char *)NULL) : SET(CAINFO, (char *)NULL));
 }
 
 raftoral_curl_transfer *raftoral_curl_post(
     raftoral_curl_multi *multi, const char *url, const char *header_lines, const void *body, long body_byte_count,
-    const char *addresses, const char *ca_file, void *owner, raftoral_curl_take take_header, raftoral_curl_take take_body) {
+    const char *addresses, const char *ca_file, bool uses_bundle, void *owner, raftoral_curl_take take_header,
+    raftoral_curl_take take_body) {
     raftoral_curl_transfer *transfer = calloc(1, sizeof *transfer);
     if (!transfer) return NULL;
     transfer->owner = owner;
@@ -152,15 +155,15 @@ raftoral_curl_transfer *raftoral_curl_post(
         is_set = append(&transfer->addresses, addresses) && SET(RESOLVE, transfer->addresses)
             && SET(RESOLVER_START_FUNCTION, refuse_resolving);
     }
-    // An empty proxy overrides those of the environment.
+    // An empty proxy overrides those of the environment. With any accepted encoding, libcurl decodes all that it knows.
     is_set = is_set && SET(URL, url) && SET(PATH_AS_IS, 1L) && SET(PROTOCOLS, (long)(kPROTO_HTTP | kPROTO_HTTPS))
         && SET(PROXY, "") && SET(FOLLOWLOCATION, 0L) && SET(SSL_VERIFYPEER, 1L) && SET(SSL_VERIFYHOST, 2L)
-        && SET(SSLVERSION, (long)k_SSLVERSION_TLSv1_2) && set_authorities(easy, ca_file)
+        && SET(SSLVERSION, (long)k_SSLVERSION_TLSv1_2) && set_authorities(easy, ca_file, uses_bundle)
         && SET(HTTP_VERSION, (long)k_HTTP_VERSION_1_1) && SET(NOSIGNAL, 1L) && SET(SOCKOPTFUNCTION, close_on_exec)
         && SET(HTTPHEADER, transfer->headers) && SET(POSTFIELDSIZE, body_byte_count)
         && SET(COPYPOSTFIELDS, body_byte_count ? body : "") && SET(HEADERFUNCTION, take_header) && SET(HEADERDATA, owner)
         && SET(WRITEFUNCTION, take_body) && SET(WRITEDATA, owner) && SET(ERRORBUFFER, transfer->error)
-        && SET(PRIVATE, transfer);
+        && SET(PRIVATE, transfer) && SET(ACCEPT_ENCODING, "identity");
     if (is_set && curl.multi_add_handle(multi, easy) == 0) return transfer;
     raftoral_curl_free(multi, transfer);
     return NULL;
@@ -169,6 +172,10 @@ raftoral_curl_transfer *raftoral_curl_post(
 const char *raftoral_curl_failure(raftoral_curl_transfer *transfer) {
     if (transfer->result == 0) return NULL;
     return transfer->error[0] ? transfer->error : curl.easy_strerror(transfer->result);
+}
+
+bool raftoral_curl_is_unverified(raftoral_curl_transfer *transfer) {
+    return transfer->result == kE_PEER_FAILED_VERIFICATION || transfer->result == kE_SSL_CACERT_BADFILE;
 }
 
 long raftoral_curl_status(raftoral_curl_transfer *transfer) {

@@ -119,7 +119,7 @@ def test_a_caller_outside_starts_and_cancels_operations_of_workers(follower, p):
         call, task = post(f"{path}?callback=there", nexus_request_id="1", nexus_callback_a="b", tenant="7", authorization="secret")
         start = task.request.start_operation
         assert (start.request_id, start.callback, dict(start.callback_header), start.payload.data) == ("1", "there", {"a": "b"}, b'"tea"')
-        assert set(task.request.header) == {"tenant", "request-timeout"}
+        assert set(task.request.header) == {"tenant", "request-timeout", "Request-Timeout"}
         p.accept(task)
         assert (call.result().status, call.result().json) == (201, RUNNING)
         call, task = post(f"{path}/cancel", nexus_operation_token="job")

@@ -70,7 +70,7 @@ final class CurlClientTests: LoopTestCase {
             XCTAssertEqual(response.body, Array("ok".utf8))
         }
         let sent =
-            "POST /a%2Fb?c HTTP/1.1\r\nHost: localhost:\(server.port)\r\nAccept: */*\r\na: 1\r\nb:\r\n"
+            "POST /a%2Fb?c HTTP/1.1\r\nHost: localhost:\(server.port)\r\nAccept: */*\r\nAccept-Encoding: identity\r\na: 1\r\nb:\r\n"
             + "Content-Length: 7\r\n\r\nthe\0end"
         XCTAssertEqual(server.requests, [sent, sent])
         XCTAssertEqual(server.connections.count, 1)
@@ -100,6 +100,18 @@ final class CurlClientTests: LoopTestCase {
         }
         let response = try post(request("http://127.0.0.1:\(try serve("HTTP/1.1 200 OK\r\n\r\n123456789").port)")).get()
         XCTAssertTrue(response.status == 200 && response.isCut && response.body.isEmpty)
+    }
+
+    func testTheStatusCountsWhateverBecomesOfABodyThatIsNotNeeded() throws {
+        for (status, rest) in [
+            (200, "Content-Length: 2\r\n\r\no"), (200, "Transfer-Encoding: chunked\r\n\r\nno number\r\n"),
+            (429, "Content-Encoding: gzip\r\nContent-Length: 4\r\n\r\nnope"),
+        ] {
+            var request = try request("http://127.0.0.1:\(try serve("HTTP/1.1 \(status) So\r\n" + rest).port)")
+            (request.needsBody, request.timeout) = (false, .seconds(3_600))
+            let response = try post(request).get()
+            XCTAssertTrue(response.status == status && response.isCut, "\(response)")
+        }
     }
 
     func testARefusedConnectionIsAFailure() throws {

@@ -30,12 +30,16 @@ void *_Nullable raftoral_curl_next_ended(raftoral_curl_multi *_Nonnull multi);
 /// - `header_lines`: each ends with a NUL, and an empty one ends the list.
 /// - `addresses`: "+HOST:PORT:ADDRESS,…" for a host that is a name, which libcurl then never resolves by itself.
 /// - `ca_file`: in the place of the system's authorities.
+/// - `uses_bundle`: where the system has a folder of authorities and a bundle, which of the two counts.
 raftoral_curl_transfer *_Nullable raftoral_curl_post(
     raftoral_curl_multi *_Nonnull multi, const char *_Nonnull url, const char *_Nonnull header_lines, const void *_Nullable body,
-    long body_byte_count, const char *_Nullable addresses, const char *_Nullable ca_file, void *_Nonnull owner,
+    long body_byte_count, const char *_Nullable addresses, const char *_Nullable ca_file, bool uses_bundle, void *_Nonnull owner,
     raftoral_curl_take _Nonnull take_header, raftoral_curl_take _Nonnull take_body);
 /// Of a transfer that has ended: why it has failed, or NULL.
 const char *_Nullable raftoral_curl_failure(raftoral_curl_transfer *_Nonnull transfer);
+/// Of a transfer that has ended: the server's certificate could not be verified, so nothing was sent.
+bool raftoral_curl_is_unverified(raftoral_curl_transfer *_Nonnull transfer);
+/// 0: none has arrived.
 long raftoral_curl_status(raftoral_curl_transfer *_Nonnull transfer);
 /// Also ends one that is under way. Not from within a callback.
 void raftoral_curl_free(raftoral_curl_multi *_Nonnull multi, raftoral_curl_transfer *_Nonnull transfer);

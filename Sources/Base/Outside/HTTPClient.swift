@@ -25,6 +25,8 @@ package struct OutsideRequest {
     package var timeout: Nanoseconds
     /// Of a longer body nothing is kept.
     package let responseByteCountMax: Int
+    /// False: the status decides. A response whose body breaks off or is late counts, without that body.
+    package var needsBody = true
 
     package init(
         to target: AllowedURLs.Permitted, fields: HTTPFields, body: [UInt8], timeout: Nanoseconds,
@@ -66,7 +68,7 @@ package struct OutsideResponse {
     /// Names are lower-case.
     package var fields: HTTPFields
     package var body: [UInt8]
-    /// The body was too long, and is left out.
+    /// The body was too long, or is incomplete and not needed, and is left out.
     package var isCut = false
 
     package init(status: Int, fields: HTTPFields = [], body: [UInt8] = []) {

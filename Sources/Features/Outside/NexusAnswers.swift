@@ -5,9 +5,12 @@ import RaftoralTransport
 
 // The responses of Nexus over HTTP.
 extension HTTPExchange {
-    /// A worker chooses the type of a result, so the other fields keep browsers from running it.
+    /// A worker chooses the type of a result, so the other fields keep browsers from running it. But Nexus callers take every
+    /// `Content-*` header as a description of the result, so only a type that needs a security policy gets one.
     func answer(_ status: Int, _ fields: HTTPFields = [], _ content: NexusContent = .init(type: "", body: [])) {
-        let usual = HTTPResponse.jsonFields.filter { $0.name != "content-type" }
+        let usual = HTTPResponse.jsonFields.filter {
+            content.isInert ? !$0.name.hasPrefix("content-") : $0.name != "content-type"
+        }
         let type: HTTPFields = content.type.isEmpty ? [] : [("content-type", content.type)]
         respond(HTTPResponse(status: status, fields: usual + type + fields, body: content.body))
     }
@@ -27,9 +30,12 @@ extension HTTPExchange {
                 if case .applicationFailureInfo(let info)? = failure?.failureInfo {
                     isWrapped = info.type == "OperationError"
                 }
-                let body = NexusFailureJSON(temporal: isWrapped && !cause.isEmpty ? cause : outcome.content).json
+                var body = NexusFailureJSON(temporal: isWrapped && !cause.isEmpty ? cause : outcome.content)
                 let status = outcome.kind == .retry || isCancellation ? 500 : 424
-                return answer(status, status == 424 ? [(NexusHeader.state, outcome.state)] : [], Self.json(body))
+                if status == 424, head[NexusHeader.failureSupport] == "true" {
+                    body = NexusFailureJSON(operationError: outcome.state, cause: body)
+                }
+                return answer(status, status == 424 ? [(NexusHeader.state, outcome.state)] : [], Self.json(body.json))
             }
             let retry: HTTPFields =
                 info.retryBehavior == .unspecified

@@ -15,6 +15,10 @@ struct NexusCall {
 
     /// The body of a response from a URL that a node reads. An operation with a longer result fails.
     static let responseByteCountMax = 2 << 20
+    /// The body of a response to a callback or a cancellation that a node reads. Of a longer one only the status counts.
+    static let refusalByteCountMax = 64 << 10
+    /// Attempts of a cancellation that get 401, 403 or 404 from something else than a Nexus handler. Its workflow may wait for it.
+    static let proxiedCancelAttemptCountMax: Int32 = 7
 
     private(set) var url: OutsideURL
     private(set) var fields: HTTPFields = []
@@ -26,6 +30,10 @@ struct NexusCall {
         var own: HTTPFields = []
         switch task.request.variant {
         case .startOperation(let start):
+            // Servers drop empty segments, so the request could reach another operation.
+            guard !start.service.isEmpty, !start.operation.isEmpty else {
+                throw OutsideFailure("the operation has no service or no name")
+            }
             url = try url.appending([start.service, start.operation], parameters: [("callback", completionURL)])
             own = [(NexusHeader.requestID, start.requestID)] + NexusHeader.fields(of: start.links)
             own += Self.ordered(start.callbackHeader).map { (NexusHeader.callbackPrefix + $0.name, $0.value) }
@@ -75,7 +83,7 @@ struct NexusCall {
 }
 
 extension NexusCall.Kind {
-    func outcome(of response: OutsideResponse) -> NexusOutcome {
+    func outcome(of response: OutsideResponse, attempt: Int32, wallMilliseconds: Int64) -> NexusOutcome {
         let (status, links) = (response.status, NexusHeader.encodedLinks(in: response.fields))
         let failure = try? NexusFailureJSON(json: response.body)
         switch (self, status) {
@@ -100,22 +108,33 @@ extension NexusCall.Kind {
             let failure = failure ?? NexusFailureJSON(message: "HTTP status 424")
             return NexusOutcome(
                 kind: isCanceled ? .canceled : .failed, content: failure.temporal(isCanceled: isCanceled))
-        default: return Self.error(response, failure, namesStatus: self == .callback)
+        default:
+            var outcome = error(response, failure, attempt: attempt)
+            outcome.retryAfterMilliseconds = RetryAfter.milliseconds(in: response.fields, now: wallMilliseconds)
+            return outcome
         }
     }
 
-    private static func error(_ response: OutsideResponse, _ given: NexusFailureJSON?, namesStatus: Bool)
+    private func error(_ response: OutsideResponse, _ given: NexusFailureJSON?, attempt: Int32)
         -> NexusOutcome
     {
         let words = "HTTP status \(response.status)"
-        guard let type = NexusHeader.errorTypes.first(where: { $0.status == response.status })?.type else {
+        // The type in the body takes precedence (the Nexus specification, "Predefined Handler Errors").
+        let stated = response.status >= 400 ? given?.handlerErrorType : nil
+        guard let type = stated ?? NexusHeader.errorTypes.first(where: { $0.status == response.status })?.type else {
             return .callError(words + ((300..<400).contains(response.status) ? ": redirects are not followed" : ""))
         }
         var failure = given ?? NexusFailureJSON(handlerError: type, "")
-        if failure.message.isEmpty || namesStatus {
+        if failure.message.isEmpty || self == .callback {
             failure.message = words + (failure.message.isEmpty ? "" : ": " + failure.message)
         }
-        let isRetryable = response.fields.value(of: NexusHeader.retryable).flatMap { Bool($0.lowercased()) }
+        var isRetryable = response.fields.value(of: NexusHeader.retryable).flatMap { Bool($0.lowercased()) }
+        // Proxies answer so while their receiver is replaced. A start fails nevertheless, which its workflow can handle.
+        if isRetryable == nil, stated == nil, [401, 403, 404].contains(response.status),
+            self == .callback || self == .cancel && attempt < NexusCall.proxiedCancelAttemptCountMax
+        {
+            isRetryable = true
+        }
         return NexusOutcome(handlerFailure: failure.temporal(handlerError: type, isRetryable: isRetryable))
     }
 }

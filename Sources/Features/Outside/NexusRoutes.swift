@@ -44,6 +44,8 @@ struct NexusRoutes {
             exchange.fail("NOT_IMPLEMENTED", "this path takes POST")
         } else if texts.contains(where: { $0.contains(0) }) {
             exchange.fail("BAD_REQUEST", "the URL has the character U+0000")
+        } else if !["", "identity"].contains(exchange.head["content-encoding"]?.lowercased() ?? "") {
+            exchange.fail("BAD_REQUEST", "the body has a Content-Encoding: send it uncompressed")
         } else {
             action()
         }

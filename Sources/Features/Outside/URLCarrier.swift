@@ -1,4 +1,3 @@
-import DequeModule
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine
@@ -7,94 +6,55 @@ import RaftoralTemporalMessages
 import RaftoralTransport
 import RaftoralWorkflows
 
-/// Carries attempts of operations and callbacks to URLs. The origins take turns, and each has a limit of its own, so that a server
-/// which does not answer delays few calls to others. Only the leader gets attempts.
+/// Carries attempts of operations and callbacks to URLs, in the order of `CallLine`. Only the leader gets attempts.
 final class URLCarrier: NexusCarrier, GroupService {
-    /// Calls to URLs that are under way at once. Further ones wait.
-    static let outsideCallCountMax = 64
-    /// Calls to one scheme, host and port that are under way at once.
-    static let originCallCountMax = 16
-
-    private final class Origin {
-        let name: String
-        /// Some of them may be withdrawn.
-        var attempts: Deque<NexusAttempt> = []
-        var withdrawnCount = 0
-        var openCount = 0
-        var isInLine = false
-
-        init(_ name: String) { self.name = name }
-    }
-
     private enum Ending: String, CaseIterable { case succeeded, retried, failed }
 
     private let node: NodeContext
-    private var origins: [String: Origin] = [:]
-    /// Those that have attempts, and room for a call.
-    private var line: Deque<Origin> = []
-    private var openCount = 0
-    private var isSending = false
+    private let line = CallLine()
+    private var wake: (any ScheduledTimer)?
     private var counts: [NexusCall.Kind: [Ending: UInt64]] = [:]
 
     init(_ node: NodeContext) { self.node = node }
 
     func carry(_ attempt: NexusAttempt) {
         guard case .external(let target)? = attempt.target else { return }
-        let name = (try? OutsideURL(target.url).origin) ?? ""
-        let origin = origins[name] ?? Origin(name)
-        origins[name] = origin
-        origin.attempts.append(attempt)
-        attempt.onWithdrawal = { [weak origin] in
-            guard let origin else { return }
-            origin.withdrawnCount += 1
-            guard 2 * origin.withdrawnCount > origin.attempts.count else { return }
-            origin.attempts.removeAll { $0.isWithdrawn }
-            origin.withdrawnCount = 0
-        }
-        settle(origin)
-        sendNext()
+        line.add(attempt, to: (try? OutsideURL(target.url).origin) ?? "")
+        sendSoon()
     }
 
-    private func settle(_ origin: Origin) {
-        guard !origin.isInLine else { return }
-        if origin.attempts.isEmpty {
-            if origin.openCount == 0 { origins[origin.name] = nil }
-        } else if origin.openCount < Self.originCallCountMax {
-            origin.isInLine = true
-            line.append(origin)
+    /// Calls become slow with time, which makes room for others.
+    func reconcile(now: Nanoseconds) { sendNext() }
+
+    /// Attempts come by the thousand from the store. They share one search of the line, and take their turns from the first call on.
+    private func sendSoon() {
+        guard wake == nil else { return }
+        wake = node.clock.schedule(after: 0) { [weak self] in
+            self?.wake = nil
+            self?.sendNext()
         }
     }
 
     private func sendNext() {
-        guard !isSending else { return }
-        isSending = true
-        defer { isSending = false }
-        while openCount < Self.outsideCallCountMax, node.phase != .stopped, let origin = line.popFirst() {
-            let attempt = origin.attempts.popFirst()
-            origin.isInLine = false
-            if attempt != nil { (origin.openCount, openCount) = (origin.openCount + 1, openCount + 1) }
-            settle(origin)
-            guard let attempt else { continue }
-            attempt.take { [self] task in
-                guard let task else { return release(origin) }
-                send(task, of: attempt) { [self] in release(origin) }
+        while node.phase != .stopped, let slot = line.next(now: node.clock.now) {
+            slot.attempt.take { [self] task in
+                if let task { send(task, in: slot) } else { line.end(slot, isTimedOut: nil) }
+                sendSoon()
             }
         }
     }
 
-    private func release(_ origin: Origin) {
-        (origin.openCount, openCount) = (origin.openCount - 1, openCount - 1)
-        settle(origin)
-        sendNext()
-    }
-
-    /// `done` runs once the outcome is in the log, so the limits also bound the responses in memory.
-    private func send(_ task: NexusTask, of attempt: NexusAttempt, done: @escaping () -> Void) {
-        guard case .external(let target)? = attempt.target else { return done() }
+    /// The slot is free once the outcome is in the log, so the limits also bound the responses in memory.
+    private func send(_ task: NexusTask, in slot: CallLine.Call) {
+        guard case .external(let target)? = slot.attempt.target else { return line.end(slot, isTimedOut: nil) }
         let kind = NexusCall.Kind(task)
+        var isTimedOut: Bool?
         let finish = { [self] (outcome: NexusOutcome) in
             note(outcome, of: kind, task.callback)
-            attempt.finish(outcome) { _ in done() }
+            slot.attempt.finish(outcome) { [self] _ in
+                line.end(slot, isTimedOut: isTimedOut)
+                sendSoon()
+            }
         }
         let call: NexusCall
         do throws(OutsideFailure) { call = try NexusCall(task, at: target.url, completionURL: completionURL) } catch {
@@ -102,15 +62,21 @@ final class URLCarrier: NexusCarrier, GroupService {
         }
         // The patterns of this leader may be a mistake that an operator can correct.
         do throws(OutsideFailure) {
-            let request = try OutsideRequest(
+            var request = try OutsideRequest(
                 to: node.allowedURLs.permit(call.url), fields: call.fields, body: call.body,
                 timeout: .milliseconds(UInt64(clamping: task.timeoutMilliseconds)),
-                responseByteCountMax: NexusCall.responseByteCountMax)
+                responseByteCountMax: kind == .start ? NexusCall.responseByteCountMax : NexusCall.refusalByteCountMax)
+            request.needsBody = kind == .start
+            line.shrink(slot, toByteCount: request.body.count + request.responseByteCountMax)
+            // A proxy may time out just before this node does.
+            let (clock, lateAt) = (node.clock, node.clock.now + request.timeout / 10 * 9)
             guard let client = node.environment.httpClient else { throw OutsideFailure("the node has no HTTP client") }
             let isLossy = kind == .callback && node.configuration.injectedBugs.contains(.dropsUnansweredCallbacks)
             _ = client.post(request) { result in
+                isTimedOut = clock.now >= lateAt
                 switch result {
-                case .success(let response): finish(kind.outcome(of: response))
+                case .success(let response):
+                    finish(kind.outcome(of: response, attempt: task.attempt, wallMilliseconds: clock.wallMilliseconds))
                 case .failure(let error): finish(isLossy ? NexusOutcome() : .callError(error.description))
                 }
             }
@@ -152,6 +118,6 @@ final class URLCarrier: NexusCarrier, GroupService {
                     [("kind", kind.rawValue), ("outcome", ending.rawValue)])
             }
         }
-        exposition.gauge("raftoral_outside_calls_open", "Calls to URLs that are under way.", openCount)
+        exposition.gauge("raftoral_outside_calls_open", "Calls to URLs that are under way.", line.openCount)
     }
 }

@@ -38,6 +38,13 @@ package struct NexusContent {
         }
     }
 
+    /// It has one of the types for Temporal's own encodings, none of which a browser runs.
+    package var isInert: Bool {
+        let known = ["", "application/json", "application/octet-stream", "application/x-protobuf", Self.wholePayload]
+        // Of a list of types, browsers take the last.
+        return known.contains(String(type.prefix { $0 != ";" })) && !type.contains(",")
+    }
+
     package func payload() throws(JSONFailure) -> [UInt8] {
         let parts = type.split(separator: ";").map { $0.filter { !" \t\"".contains($0) } }
         let parameter = { (name: String) in

@@ -23,6 +23,11 @@ package struct NexusFailureJSON {
 
     private var isHandlerError: Bool { metadata("type") == Self.handlerType }
 
+    /// Such as `BAD_REQUEST`. Nil: it is no handler error, or names no type.
+    package var handlerErrorType: String? {
+        isHandlerError ? FlatJSON.text("type", in: details).flatMap { $0.isEmpty ? nil : $0 } : nil
+    }
+
     /// Of an operation error.
     package var operationState: String? { FlatJSON.text("state", in: details) }
 
@@ -97,6 +102,14 @@ package struct NexusFailureJSON {
         }
     }
 
+    /// The error of an operation that has ended in this state. Readers that know Temporal take only its cause.
+    package init(operationError state: String, cause: Self) {
+        self.init(
+            message: cause.message, stackTrace: "",
+            metadata: [("type", "nexus.OperationError"), ("unwrap-error", "true")],
+            details: FlatJSON.object([("state", state)]), cause: cause)
+    }
+
     /// Readers that know Temporal find all causes in the details. Others get the first ones as `cause`.
     package init(temporal failure: [UInt8]) { self.init(temporal: failure[...], causeCount: 3) }
 
@@ -163,7 +176,7 @@ package struct NexusFailureJSON {
         return output.bytes
     }
 
-    /// The failure of a response whose status says that it is a handler error of this type.
+    /// The failure of a response that is a handler error of this type.
     /// - Parameter isRetryable: what the response's header says.
     package func temporal(handlerError type: String, isRetryable: Bool?) -> [UInt8] {
         var error = isHandlerError ? self : Self(handlerError: type, message)

@@ -5,6 +5,9 @@ import RaftoralCCurlShims
 final class CurlCall {
     typealias Outcome = Result<OutsideResponse, OutsideFailure>
 
+    /// For how long a node reads a body that it does not need after a 2xx, so that the connection can serve the next call.
+    static let needlessBodyMillisecondsMax: UInt64 = 200
+
     private let request: OutsideRequest
     private let client: CurlClient
     private var completion: ((Outcome) -> Void)?
@@ -15,11 +18,18 @@ final class CurlCall {
     private var headerByteCount = 0
     /// Why a callback has ended the transfer.
     private var refusal: String?
+    private var addresses: String?
+    /// The system's authorities are in a folder and a bundle. A call tries one, and then the other.
+    private var usesBundle: Bool
+    /// Why the first of the two has not verified the server.
+    private var firstDistrust: String?
+    private var bodyTimer: (any ScheduledTimer)?
 
     init(_ request: OutsideRequest, of client: CurlClient, completion: @escaping (Outcome) -> Void) {
         self.request = request
         self.client = client
         self.completion = completion
+        usesBundle = client.bundleOrigins.contains(request.target.url.origin)
     }
 
     func start() {
@@ -47,6 +57,7 @@ final class CurlCall {
         guard let completion else { return }
         self.completion = nil
         timer?.cancel()
+        bodyTimer.take()?.cancel()
         resolution?.cancel()
         if let transfer, let multi = client.multi { raftoral_curl_free(multi, transfer) }
         (timer, resolution, transfer) = (nil, nil, nil)
@@ -56,9 +67,15 @@ final class CurlCall {
 
     func transferDidEnd() {
         guard let transfer else { return }
-        if !response.isCut, let reason = refusal ?? raftoral_curl_failure(transfer).map({ String(cString: $0) }) {
-            return end(.failure(OutsideFailure(reason)))
+        let failure = refusal ?? raftoral_curl_failure(transfer).map { String(cString: $0) }
+        if let failure, client.caFile == nil, raftoral_curl_is_unverified(transfer), let multi = client.multi {
+            if let first = firstDistrust { return breakOff(first == failure ? first : "\(first); \(failure)") }
+            raftoral_curl_free(multi, transfer)
+            (self.transfer, firstDistrust, usesBundle) = (nil, failure, !usesBundle)
+            return send(addresses: addresses)
         }
+        if firstDistrust != nil { client.didVerify(request.target.url.origin, withBundle: usesBundle) }
+        if !response.isCut, let failure { return breakOff(failure) }
         response.status = raftoral_curl_status(transfer)
         end(.success(response))
     }
@@ -69,7 +86,15 @@ final class CurlCall {
 
     private func fail(after delay: Nanoseconds, _ reason: String) {
         timer?.cancel()
-        timer = client.loop.clock.schedule(after: delay) { [self] in end(.failure(OutsideFailure(reason))) }
+        timer = client.loop.clock.schedule(after: delay) { [self] in breakOff(reason) }
+    }
+
+    /// What goes wrong after the status does not undo it.
+    private func breakOff(_ reason: String) {
+        response.status = transfer.map { raftoral_curl_status($0) } ?? 0
+        guard !request.needsBody, response.status >= 200 else { return end(.failure(OutsideFailure(reason))) }
+        (response.body, response.isCut) = ([], true)
+        end(.success(response))
     }
 
     /// `NAME:` removes a header that libcurl would add, and `NAME;` sends an empty one.
@@ -83,8 +108,10 @@ final class CurlCall {
 
     private func send(addresses: String?) {
         guard let multi = client.multi else { return fail(after: 0, "the HTTP client is closed") }
+        self.addresses = addresses
         transfer = raftoral_curl_post(
             multi, request.target.url.text, headerLines, request.body, request.body.count, addresses, client.caFile,
+            usesBundle,
             Unmanaged.passUnretained(self).toOpaque(),
             { bytes, _, count, owner in
                 CurlCall.from(owner)?.take(line: UnsafeRawBufferPointer(start: bytes, count: count)) == true ? count : 0
@@ -104,6 +131,11 @@ final class CurlCall {
         if line.starts(with: "HTTP/".utf8) {
             // Informational responses may come first.
             response.fields = []
+            if !request.needsBody, bodyTimer == nil, line.drop(while: { $0 != 0x20 }).starts(with: " 2".utf8) {
+                bodyTimer = client.loop.clock.schedule(after: .milliseconds(Self.needlessBodyMillisecondsMax)) {
+                    [self] in breakOff("the status of the response is malformed")
+                }
+            }
         } else if let colon = line.firstIndex(of: UInt8(ascii: ":")) {
             var value = line[(colon + 1)...].drop { $0 <= 0x20 }
             while let last = value.last, last <= 0x20 { value = value.dropLast() }

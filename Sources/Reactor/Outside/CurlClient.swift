@@ -9,12 +9,16 @@ package final class CurlClient: HTTPClient, LoopResource {
     static let idleOutsideConnectionCountMax = 32
     /// Threads that resolve the names in URLs. They are apart from those for the names of nodes, which must not wait for them.
     static let outsideResolverThreadCountMax = 8
+    /// Servers of which a node remembers that their authority is only in the system's bundle.
+    static let bundleOriginCountMax = 1_000
 
     let loop: EventLoop
     let caFile: String?
     let resolverThreads = WorkThreads(countMax: CurlClient.outsideResolverThreadCountMax)
     /// Nil once the client is closed.
     private(set) var multi: OpaquePointer?
+    /// The servers whose authority is only in the system's bundle.
+    private(set) var bundleOrigins: Set<String> = []
     private var calls: [ObjectIdentifier: CurlCall] = [:]
     private var watches: [Int32: SocketWatch] = [:]
     private var timer: (any ScheduledTimer)?
@@ -70,6 +74,11 @@ package final class CurlClient: HTTPClient, LoopResource {
     }
 
     func loopWillClose() { close() }
+
+    func didVerify(_ origin: String, withBundle: Bool) {
+        if bundleOrigins.count >= Self.bundleOriginCountMax { bundleOrigins = [] }
+        if withBundle { bundleOrigins.insert(origin) } else { bundleOrigins.remove(origin) }
+    }
 
     func remove(_ call: CurlCall) { calls[ObjectIdentifier(call)] = nil }
 

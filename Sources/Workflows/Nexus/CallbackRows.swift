@@ -25,6 +25,13 @@ extension TaskPosition {
     var callbackNumber: Int32 { Int32(clamping: max(0, -scheduledEventID)) }
 }
 
+extension PendingCallback {
+    fileprivate var path: String {
+        let segments = (callback.nexus?.url ?? "").prefix { $0 != "?" }.split(separator: "/").dropFirst(2)
+        return segments.joined(separator: "/").shortened(to: NexusRow.receiverPathByteCountMax)
+    }
+}
+
 extension Execution {
     var callbackRows: [NexusRow] {
         openCallbacks.compactMap { place in
@@ -32,7 +39,8 @@ extension Execution {
                 NexusRow(
                     lane: .init(namespace: state.namespace, endpoint: UTF8Key(state.callbacks[place].origin)),
                     position: TaskPosition(
-                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: -Int64(place + 1)))
+                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: -Int64(place + 1)),
+                    path: state.callbacks[place].path)
             }
         }
     }

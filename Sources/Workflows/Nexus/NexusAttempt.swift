@@ -13,6 +13,8 @@ package struct NexusTask {
 
     package var request: Temporal.NexusRequest
     package var timeoutMilliseconds: Int64
+    /// From 1.
+    package var attempt: Int32 = 1
     /// Not nil: the task is to send this, and has no request.
     package var callback: CallbackTask?
 
@@ -33,6 +35,8 @@ package final class NexusAttempt {
     package let target: Temporal.EndpointTarget.Variant?
     /// Since when it is due, by the cluster's time.
     package let dueMilliseconds: Int64
+    /// Tells the receivers behind one server apart: the path of a callback, or the service and the operation.
+    package var path = ""
     /// Nobody needs it any more.
     package private(set) var isWithdrawn = false
     package private(set) var isTaken = false

@@ -189,6 +189,7 @@ package final class NexusDispatcher: GroupService {
             target: target(of: lane), dueMilliseconds: row.position.dueMilliseconds,
             load: { [weak self] body in self?.load(open, body) },
             finish: { [weak self] outcome, completion in self?.finish(open, outcome.bounded, completion) })
+        attempt.path = row.path
         open.attempt = attempt
         opens[row.position.run, default: []].append(open)
         lane.openCount += 1
@@ -285,6 +286,7 @@ extension NexusTask {
                     service: scheduled.service, operation: scheduled.operation, operationID: operation.token,
                     operationToken: operation.token))
             self.init(request: request, timeoutMilliseconds: timeout)
+            attempt = due.number
             return
         }
         let (whole, part) = (scheduled.scheduleToCloseTimeout.milliseconds, scheduled.startToCloseTimeout.milliseconds)

@@ -134,11 +134,14 @@ final class NexusQueues: NexusCarrier {
             namespace: poller.key.namespace, isCancellation: task.isCancellation, attempt: attempt, timer: timer)
         queue.workers.dispatched.count(now: tasks.now)
         poller.timer?.cancel()
+        var request = task.request
+        // Older SDKs look only for this spelling.
+        request.header["Request-Timeout"] = task.request.header["request-timeout"]
         let age = tasks.group.milliseconds - attempt.dueMilliseconds
         poller.meetTask(ageMilliseconds: age, of: queue.workers, hasBacklog: !queue.attempts.isEmpty)
         poller.call.respond(
             Temporal.PollNexusTaskQueueResponse(
-                taskToken: token, request: task.request, pollerScalingDecision: poller.advice(now: tasks.now)))
+                taskToken: token, request: request, pollerScalingDecision: poller.advice(now: tasks.now)))
     }
 
     func finish(_ token: [UInt8], with outcome: NexusOutcome, completion: @escaping NexusAttempt.Completion = { _ in })

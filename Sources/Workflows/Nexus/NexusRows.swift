@@ -19,6 +19,11 @@ struct NexusRow: Sendable {
 
     let lane: Lane
     let position: TaskPosition
+    /// As `NexusAttempt.path`, in the column `poll`. Rows of release 0.3.0 have none.
+    let path: String
+
+    /// The beginning of the path of a URL by which the leader tells the receivers behind one server apart.
+    static let receiverPathByteCountMax = 200
 
     private static let kind: Int64 = 5
     private static let condition = "namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0 AND fairness_key"
@@ -31,7 +36,7 @@ struct NexusRow: Sendable {
             key: [
                 .integer(Int64(lane.namespace)), .text(""), .integer(Self.kind), .integer(0), .text(lane.endpoint.text),
                 .integer(position.dueMilliseconds), .number(position.run.rawValue), .integer(position.scheduledEventID),
-            ], content: Self.noContent)
+            ], content: [.integer(0), .integer(0), .text(path), .null, .null, .integer(0)])
     }
 
     /// The lanes that have attempts. Each takes one seek.
@@ -54,12 +59,12 @@ struct NexusRow: Sendable {
     static func read(_ lane: Lane, count: Int, in database: StateDatabase) throws(StorageError) -> [Self] {
         var rows: [Self] = []
         try database.each(
-            "SELECT due_ms, run, event FROM run_tasks WHERE \(condition) = ? ORDER BY due_ms, run, event LIMIT ?",
+            "SELECT due_ms, run, event, coalesce(poll, '') FROM run_tasks WHERE \(condition) = ? ORDER BY due_ms, run, event LIMIT ?",
             lane.values + [.integer(Int64(count))]
         ) { row in
             let position = TaskPosition(
                 dueMilliseconds: row.integer(0), run: LogIndex(row.number(1)), scheduledEventID: row.integer(2))
-            rows.append(Self(lane: lane, position: position))
+            rows.append(Self(lane: lane, position: position, path: row.text(3)))
         }
         return rows
     }
@@ -74,7 +79,9 @@ extension Execution {
                 NexusRow(
                     lane: .init(namespace: state.namespace, endpoint: UTF8Key(operation.endpointKey)),
                     position: TaskPosition(
-                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: operation.scheduledEventID))
+                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: operation.scheduledEventID),
+                    path: "\(operation.scheduled.service)/\(operation.scheduled.operation)".shortened(
+                        to: NexusRow.receiverPathByteCountMax))
             }
         }
     }

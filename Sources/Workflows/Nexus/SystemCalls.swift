@@ -53,8 +53,12 @@ struct SystemCalls {
         switch result {
         case .success(let answer):
             let type = "temporal.api.workflowservice.v1.\(SystemEndpoint.operation)Response"
+            // SDKs keep a system payload from the user's codec.
             let payload = Temporal.Payload(
-                metadata: ["encoding": Array("binary/protobuf".utf8), "messageType": Array(type.utf8)],
+                metadata: [
+                    "encoding": Array("binary/protobuf".utf8), "messageType": Array(type.utf8),
+                    "__temporal_system_payload": Array("true".utf8),
+                ],
                 data: answer.encoded())
             return NexusOutcome(
                 kind: .completed, content: payload.encoded(), links: answer.signalLink.map { [$0.encoded()] } ?? [])

@@ -8,7 +8,7 @@ package struct StatusCommand: ClientCommand {
         commandName: "status", abstract: "Say whether all is well, or what is stuck and why.",
         discussion: """
             It covers all namespaces that you may read, unless --namespace names one. The exit code is 0 when all is well, \
-            1 when workflows are stuck or a node needs care, and 4 when the cluster does not work.
+            1 when it reports a problem or a node needs care, and 4 when the cluster does not work.
             """)
 
     @OptionGroup package var options: ClientOptions
@@ -56,11 +56,17 @@ package struct StatusCommand: ClientCommand {
         let indent = String(repeating: " ", count: max(3, count.count) + 2)
         Console.out("")
         Console.show("\(indent.dropLast(count.count + 2))\(count)  \(problem.summary)")
-        Console.show(
-            "\(indent)\(problem.workflowID)\(problem.count > 1 ? " and others" : ""): "
-                + facts.filter { !$0.isEmpty }.joined(separator: " · "))
+        let parts = [
+            problem.workflowID.isEmpty || problem.count == 1 ? problem.workflowID : "\(problem.workflowID) and others",
+            facts.filter { !$0.isEmpty }.joined(separator: " · "),
+        ]
+        Console.show(indent + parts.filter { !$0.isEmpty }.joined(separator: ": "))
         Console.show("\(indent)→ \(problem.remedy)")
-        if problem.count > 1 {
+        if problem.reason == .callbackLost {
+            Console.show("\(indent)raftoral webhook resend\(option) --origin \(problem.cause.shellQuoted)")
+        } else if problem.reason == .scheduleStopped {
+            Console.show("\(indent)raftoral schedule describe\(option) \(problem.scheduleID.shellQuoted)")
+        } else if problem.count > 1 {
             let noun = problem.isOfActivities ? "activity" : problem.isOfOperations ? "operation" : "workflow"
             Console.show("\(indent)raftoral \(noun) list\(option) --query \(problem.query.shellQuoted)")
         }
@@ -115,6 +121,7 @@ private struct StatusView: Encodable {
         var sinceMilliseconds: Int64
         var isOfActivities: Bool
         var isOfOperations: Bool
+        var scheduleID: String?
     }
 
     struct Node: Encodable {
@@ -152,7 +159,7 @@ private struct StatusView: Encodable {
                 taskQueue: $0.taskQueue, similarTaskQueue: $0.similarTaskQueue, activityType: $0.activityType,
                 cause: $0.cause, workflowID: $0.workflowID, workflowTypes: $0.workflowTypes, count: $0.count,
                 sinceMilliseconds: $0.sinceMilliseconds, isOfActivities: $0.isOfActivities,
-                isOfOperations: $0.isOfOperations)
+                isOfOperations: $0.isOfOperations, scheduleID: $0.scheduleID.isEmpty ? nil : $0.scheduleID)
         }
         waiting = Dictionary(overview.waiting.map { ($0.reason.name, $0.count) }) { first, _ in first }
     }

@@ -77,7 +77,7 @@ struct RaftoralCommand: ParsableCommand {
         subcommands: [
             ServeCommand.self, WorkflowCommand.self, StatusCommand.self, ScheduleCommand.self, BatchCommand.self,
             ActivityCommand.self, QueueCommand.self, DeploymentCommand.self,
-            EndpointCommand.self, OperationCommand.self,
+            EndpointCommand.self, OperationCommand.self, WebhookCommand.self,
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
             UICommand.self,

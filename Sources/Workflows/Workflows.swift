@@ -144,16 +144,18 @@ package final class Workflows: GroupService {
 
     /// The owner of a Swift run logs its failure.
     private func logFailure(of index: LogIndex) {
-        guard let run = engine.cache[index], run.state.status == .failed || run.state.status == .timedOut,
-            !run.isFunction, run.kind == .workflow,
+        guard let run = engine.cache[index] else { return }
+        let limit = run.state.status == .terminated ? run.history.limitTermination : nil
+        guard limit != nil || (run.state.status == .failed || run.state.status == .timedOut) && !run.isFunction,
+            run.kind == .workflow,
             group.milliseconds &- run.state.closedMilliseconds < RunOwnership.recentFailureMilliseconds
         else { return }
         node.log(
-            .warning, "a workflow has failed",
+            .warning, limit == nil ? "a workflow has failed" : "the cluster has terminated a workflow",
             [
                 "namespace": "\(run.namespace)", "workflow": "\(run.request.workflowID)", "run": "\(run.state.runID)",
                 "type": "\(run.request.workflowType?.name ?? "")", "status": "\(run.state.status.workflowStatus)",
-                "reason": "\((run.outline?.failure ?? "").prefix(500))",
+                "reason": "\((limit ?? run.outline?.failure ?? "").prefix(500))",
             ])
     }
 

@@ -172,6 +172,10 @@ extension ExecutionMachine {
         }
     }
 
+    package func mayDelete(_ namespace: Namespace) -> Bool {
+        namespace !== namespaces.standard && (try? endpoints.requireNoTarget(in: namespace)) != nil
+    }
+
     func apply(_ deletion: ExecutionCommand.DeleteNamespace, _ change: inout Change) throws(ExecutionRejection) {
         guard scope !== namespaces.standard else { throw .precondition("the namespace 'default' cannot be deleted") }
         guard deletion.id == scope.record.id else { throw .namespaceNotFound(scope.name) }

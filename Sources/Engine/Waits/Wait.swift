@@ -9,10 +9,12 @@ package struct Wait: Sendable {
         case workflowTask, activity, paused, child, timer, delayedStart, signal
         case queuedOperation = 80, operationFails, operation
         case workflowPaused = 95
+        case messageLimit = 150
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
             rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
+                || self == .messageLimit
         }
     }
 
@@ -87,6 +89,11 @@ extension Execution {
             return Wait(kind: .delayedStart, queue: queue, untilMilliseconds: state.firstTaskMilliseconds)
         }
         let timer = timers.min { $0.fireMilliseconds < $1.fireMilliseconds }
+        if timer == nil, awaitedMessage != nil || !isFunction && operation == nil && state.children.isEmpty,
+            let limit = state.reachedMessageLimit
+        {
+            return Wait(kind: .messageLimit, queue: queue, cause: limit.rawValue)
+        }
         if let awaitedMessage {
             return Wait(
                 kind: .signal, queue: queue, untilMilliseconds: timer?.fireMilliseconds ?? 0, name: awaitedMessage)

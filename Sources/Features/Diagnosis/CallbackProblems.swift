@@ -9,8 +9,6 @@ import RaftoralWorkflows
 extension WaitSurvey {
     /// Origins of failing callbacks that the overview explains for each namespace.
     private static let callbackOriginCountMax = 10
-    /// Runs that the filter for failing callbacks names: the oldest ones.
-    private static let callbackRunCountMax = 20
 
     func addCallbackProblems(to overview: inout GetOverviewResponse, _ names: [Namespace.Number: String])
         throws(StorageError)
@@ -35,21 +33,16 @@ extension WaitSurvey {
 
     private func problem(of callbacks: FailingCallbacks, in namespace: String) throws(StorageError) -> WorkflowProblem?
     {
-        let rows = try callbacks.oldest(Self.callbackRunCountMax, in: database)
+        let rows = try callbacks.oldest(Self.namedRunCountMax, in: database)
         guard let first = rows.first, let run = try run(first.run), run.state.callbacks.indices.contains(first.place)
         else { return nil }
-        var ids: [String] = []
-        for index in Set(rows.map(\.run)).ordered() {
-            let sql = "SELECT run_id FROM run_states WHERE run = ?"
-            if let id = try database.first(sql, [.number(index.rawValue)], { $0.text(0) }) { ids.append("'\(id)'") }
-        }
         let attempts = run.state.callbacks[first.place].attempts
         let message = ((try? Temporal.Failure(decoding: attempts.lastFailure))?.message ?? "").shortened(to: 200)
         var problem = WorkflowProblem(
             reason: .callbackFails, namespace: namespace, count: UInt64(clamping: callbacks.count),
             summary: "Callbacks to \(callbacks.origin) keep failing: \"\(message.prefix { !$0.isNewline })\"",
             remedy: "Mend the receiver; they are sent again by themselves. Deleting a workflow ends its callbacks.",
-            sinceMilliseconds: first.sinceMilliseconds, query: "RunId IN (\(ids.joined(separator: ", ")))",
+            sinceMilliseconds: first.sinceMilliseconds, query: try query(of: rows.map(\.run)),
             workflowTypes: [run.request.workflowType?.name ?? ""], cause: callbacks.origin, failureMessage: message,
             attempt: attempts.endedCount + 1, workflowID: run.request.workflowID, runID: run.state.runID)
         problem.isOfActivities = run.state.kind == .activity

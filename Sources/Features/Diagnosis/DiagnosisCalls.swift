@@ -50,8 +50,9 @@ struct DiagnosisCalls {
             answer()
         }
         let stateMilliseconds = max(1, workflows.engine.newestMilliseconds)
+        let schedules = workflows.scheduleTroubles
         survey(names.keys.ordered(), for: call) { survey throws(StorageError) in
-            var overview = try survey.overview(names)
+            var overview = try survey.overview(names, schedules: schedules)
             if !survey.pollers.hasLeader { overview.stateMilliseconds = stateMilliseconds }
             return overview
         } completion: {
@@ -100,5 +101,11 @@ struct DiagnosisCalls {
                     try query(try WaitSurvey(of: namespaces, pollers, group: group, database))
                 }, completion: completion)
         }
+    }
+}
+
+extension Workflows {
+    var scheduleTroubles: [ScheduleTrouble] {
+        engine[Schedules.self]?.troubles(at: max(engine.newestMilliseconds, group.milliseconds)) ?? []
     }
 }

@@ -16,6 +16,7 @@ struct Explanation {
     /// Workers poll the queue for the other kind of tasks.
     private let isPolledOtherwise: Bool
     private let isBusy: Bool
+    private let isBehindDeadlock: Bool
     /// That gets the tasks, where only other versions have workers.
     private let unpolledVersion: WorkerVersion?
 
@@ -28,6 +29,7 @@ struct Explanation {
         isPolledOtherwise =
             pollers[QueueName(queue.namespace, group.queue, isForActivities: !queue.isForActivities)] != nil
         isBusy = survey.busyQueues.contains(queue)
+        isBehindDeadlock = survey.isBehindDeadlock(group)
         unpolledVersion = survey.unpolledVersions[group.id]
         similarQueue =
             reason == .noWorker && !isPolledOtherwise && unpolledVersion == nil ? pollers.similar(to: queue) : nil
@@ -49,15 +51,17 @@ struct Explanation {
             case .noWorker: group.cause.isEmpty ? [queue] : [queue, cause]
             case .backlog: [queue]
             case .limit: [group.kind == .admission ? type : queue, cause]
-            case .workflowTaskFails: [type, cause]
+            case .workflowTaskFails, .messageLimit: [type, cause]
             case .activityFails, .operationFails: [(WaitColumn.activity.rawValue, group.activity), cause]
             case .noHandler: [(WaitColumn.activity.rawValue, group.activity)]
             default: []
             }
-        return terms.reduce(query([reason])) { query, term in
-            let escaped = term.1.utf8.flatMap { $0 == 0x27 || $0 == 0x5C ? [$0, $0] : [$0] }
-            return "\(query) AND \(term.0) = '\(String(decoding: escaped, as: UTF8.self))'"
-        }
+        return terms.reduce(query([reason])) { "\($0) AND \($1.0) = \(quoted($1.1))" }
+    }
+
+    static func quoted(_ text: String) -> String {
+        let escaped = text.utf8.flatMap { $0 == 0x27 || $0 == 0x5C ? [$0, $0] : [$0] }
+        return "'\(String(decoding: escaped, as: UTF8.self))'"
     }
 
     // MARK: - Words
@@ -115,6 +119,8 @@ struct Explanation {
                 : "A rate or a limit of the task queue \(queue) holds its \(tasks) back."
         case .operationFails: return "Operation \(name) at \(endpoint) keeps failing\(failure(group.cause))"
         case .noHandler: return "No handler takes the operations of \(endpoint), or its handlers do not keep up."
+        case .messageLimit:
+            return "Only a message can wake \(type), and it has got all \(group.cause) that a run may get."
         case .operation: return "operation \(name)"
         case .queued where group.kind == .queuedOperation: return "a handler of \(endpoint)"
         case .queued: return group.kind == .admission ? name : "a worker of \(queue)"
@@ -156,6 +162,11 @@ struct Explanation {
         case .operationFails: return "Mend the handler or what it depends on. It is tried again by itself."
         case .noHandler:
             return "Start or add workers for its target, which 'raftoral endpoint list' shows, or correct the target."
+        case .messageLimit:
+            return "Cancel, reset or terminate these workflows. Have their code continue as new before the limit."
+        case .limit where isBehindDeadlock:
+            return
+                "The limit has a deadlock, so waiting may not help: raise it, or end the runs that 'raftoral status' names."
         case .limit:
             return "Wait, or raise the limit: 'raftoral limit list' and 'raftoral queue describe' show it."
         default: return ""

@@ -15,7 +15,16 @@ extension WaitSurvey {
     private static let namedTypeCountMax = 10
 
     /// - Parameter names: of the namespaces of the survey.
-    func overview(_ names: [Namespace.Number: String]) throws(StorageError) -> GetOverviewResponse {
+    func overview(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble] = []) throws(StorageError)
+        -> GetOverviewResponse
+    {
+        try report(names, schedules: schedules).overview
+    }
+
+    /// With the findings that the overview only counts.
+    func report(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble]) throws(StorageError)
+        -> (overview: GetOverviewResponse, findings: [Finding])
+    {
         var overview = GetOverviewResponse(
             cluster: ClusterReport(), stuckQuery: Explanation.query(WaitReason.stuck),
             nowMilliseconds: pollers.nowMilliseconds,
@@ -49,7 +58,9 @@ extension WaitSurvey {
         overview.health = problems.isEmpty ? .well : .warning
         overview.verdict = Self.verdict(overview, problemCount: problems.count)
         try addCallbackProblems(to: &overview, names)
-        return overview
+        let findings = try findings(names, types, schedules)
+        try add(findings, to: &overview)
+        return (overview, findings)
     }
 
     private static func count(_ entries: [Entry]) -> UInt64 {

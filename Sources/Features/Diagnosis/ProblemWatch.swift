@@ -20,7 +20,7 @@ final class ProblemWatch: GroupService {
     private unowned let workflows: Workflows
     private var checkAt: Nanoseconds = 0
     private var check: Cancellation?
-    /// By their namespaces and filters.
+    /// By their keys.
     private var logged: [UTF8Key: WorkflowProblem] = [:]
     private var metrics = WaitMetrics()
     private var failingCallbackCount: UInt64 = 0
@@ -41,11 +41,12 @@ final class ProblemWatch: GroupService {
         let names = Dictionary(uniqueKeysWithValues: workflows.engine.namespaces.all.map { ($0.number, $0.name) })
         let (cancellation, group) = (Cancellation(), workflows.group)
         check = cancellation
+        let schedules = workflows.scheduleTroubles
         Pollers.ask(workflows) { [weak self, index = workflows.engine.changedIndex, id = group.id] pollers in
             group.readStore(after: index, until: cancellation) { database throws(StorageError) in
                 let survey = try WaitSurvey(of: names.keys.ordered(), pollers, group: id, database)
-                let overview = try survey.overview(names)
-                return (overview, WaitMetrics(survey, overview.types, names))
+                let (overview, findings) = try survey.report(names, schedules: schedules)
+                return (overview, WaitMetrics(survey, overview.types, names, findings))
             } completion: { (result: Result<(GetOverviewResponse, WaitMetrics), StorageError>) in
                 guard let self else { return }
                 self.check = nil
@@ -57,9 +58,9 @@ final class ProblemWatch: GroupService {
     }
 
     private func log(_ overview: GetOverviewResponse, _ node: NodeContext) {
-        // Each failed attempt of a callback has a line of its own.
-        let problems = overview.problems.filter { $0.reason != .callbackFails }
-        let keys = problems.map { UTF8Key("\($0.namespace) \($0.query) \($0.messages.begin)") }
+        // Each failed attempt of a callback, and each termination, has a line of its own.
+        let problems = overview.problems.filter { $0.reason != .callbackFails && $0.reason != .terminated }
+        let keys = problems.map(\.key)
         // A problem may only have become smaller than the ones that are listed.
         if overview.omittedProblemCount == 0 {
             for key in logged.keys.ordered().filter({ !keys.contains($0) }).prefix(Self.lineCountMax) {
@@ -98,7 +99,20 @@ final class ProblemWatch: GroupService {
 }
 
 extension WorkflowProblem {
+    /// It stays the same as long as the problem lasts. The filter of a finding does not.
+    fileprivate var key: UTF8Key {
+        UTF8Key("\(namespace) \(reason.isStuck ? query : "\(workflowTypes) \(scheduleID) \(cause)") \(messages.begin)")
+    }
+
     fileprivate var messages: (begin: StaticString, end: StaticString) {
+        switch reason {
+        case .deadlock: return ("workflows are in a deadlock", "a deadlock is over")
+        case .scheduleStopped: return ("a schedule starts nothing", "a schedule is no problem any more")
+        case .callbackLost: return ("callbacks were given up", "callbacks that were given up are no problem any more")
+        case .runsFail: return ("many runs fail", "few runs fail again")
+        case .nearLimit: return ("workflows are near a limit", "workflows are no longer near a limit")
+        default: break
+        }
         if isOfActivities { return ("activities are stuck", "activities are no longer stuck") }
         if isOfOperations { return ("operations are stuck", "operations are no longer stuck") }
         return ("workflows are stuck", "workflows are no longer stuck")

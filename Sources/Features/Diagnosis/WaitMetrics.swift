@@ -56,10 +56,18 @@ struct WaitMetrics: Sendable {
     private var workers = Family(
         "raftoral_task_queue_workers", "Workers that have polled lately.", ["namespace", "queue", "kind"],
         kinds: ["workflow", "activity"])
+    private var problems = Family(
+        "raftoral_problems",
+        "Runs, schedules and callbacks with a problem that is no wait. Only the leader counts them.",
+        ["namespace", "type", "reason"], kinds: Finding.kinds.map(\.reason.name))
 
     init() {}
 
-    init(_ survey: WaitSurvey, _ types: [TypeReport], _ names: [Namespace.Number: String]) {
+    init(_ survey: WaitSurvey, _ types: [TypeReport], _ names: [Namespace.Number: String], _ findings: [Finding] = []) {
+        for problem in findings.map(\.problem) {
+            problems.add(
+                Double(problem.count), [problem.namespace, problem.workflowTypes.first ?? ""], problem.reason.name)
+        }
         for entry in survey.entries.ordered(by: { $0.group.count > $1.group.count }) {
             let (group, reason) = (entry.group, entry.reason.name)
             let labels = [names[group.namespace] ?? "", group.type, group.queue]
@@ -86,6 +94,6 @@ struct WaitMetrics: Sendable {
     }
 
     func collect(into exposition: inout Exposition) {
-        for family in [stuck, waiting, ages, ended, workers] { family.collect(into: &exposition) }
+        for family in [stuck, waiting, ages, ended, workers, problems] { family.collect(into: &exposition) }
     }
 }

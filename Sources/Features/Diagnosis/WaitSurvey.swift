@@ -28,7 +28,8 @@ struct WaitSurvey {
     private(set) var busyQueues: Set<QueueName> = []
     /// By the ids of groups: the version that their tasks go to, where only other versions have workers.
     private(set) var unpolledVersions: [Int64: WorkerVersion] = [:]
-    private let reader: RunReader
+    private(set) var deadlocks: [Deadlock] = []
+    let reader: RunReader
 
     init(of namespaces: [Namespace.Number], _ pollers: Pollers, group: GroupID, _ database: StateDatabase)
         throws(StorageError)
@@ -52,6 +53,15 @@ struct WaitSurvey {
         }
         try judgeVersions()
         try judgeQueues()
+        var search = DeadlockSearch(self)
+        deadlocks = try search.find()
+        for place in entries.indices where isBehindDeadlock(entries[place].group) { entries[place].reason = .limit }
+    }
+
+    /// Under a limit for each value of an attribute, this may hold only for some runs of the group.
+    func isBehindDeadlock(_ group: WaitGroup) -> Bool {
+        group.kind == .admission
+            && deadlocks.contains { $0.namespace == group.namespace && $0.type.isExactly(group.type) }
     }
 
     private func oldest(of group: WaitGroup) throws(StorageError) -> (Int64, LogIndex)? {
@@ -144,7 +154,7 @@ extension WaitGroup {
 
 extension WaitReason {
     static let stuck: [WaitReason] = [
-        .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler,
+        .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler, .messageLimit,
     ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
@@ -167,6 +177,7 @@ extension WaitReason {
             case .timer: .timer
             case .delayedStart: .delayedStart
             case .signal: .signal
+            case .messageLimit: .messageLimit
             }
     }
 

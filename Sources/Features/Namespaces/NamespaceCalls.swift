@@ -159,9 +159,11 @@ struct NamespaceCalls {
         guard accept(name: request.namespace, id: request.namespaceID, call) else { return }
         workflows.read(for: call) { _ in
             guard let record = find(name: request.namespace, id: request.namespaceID, for: call)?.record else { return }
-            workflows.execute(.deleteNamespace(.init(id: record.id)), in: record.name, for: call) { _ in
-                // Temporal renames a namespace while it deletes its runs.
-                Temporal.DeleteNamespaceResponse(deletedNamespace: "\(record.name)-deleted-\(record.id.suffix(5))")
+            LastCallbacks.deliver(of: record, workflows, for: call) {
+                workflows.execute(.deleteNamespace(.init(id: record.id)), in: record.name, for: call) { _ in
+                    // Temporal renames a namespace while it deletes its runs.
+                    Temporal.DeleteNamespaceResponse(deletedNamespace: "\(record.name)-deleted-\(record.id.suffix(5))")
+                }
             }
         }
     }

@@ -12,6 +12,7 @@ package final class Outside: Feature {
         workflows.nexus.externalCarrier = carrier
         workflows.add(carrier)
         router.serve(IncomingTasks(workflows).run)
+        router.serve(CallbackResends(workflows: workflows).serve)
         router.serveOtherHTTP = NexusRoutes(workflows: workflows, router: router).serve
     }
 }

@@ -48,8 +48,9 @@ struct RunBatches {
     mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
         (outcome, milliseconds, hasMore) = (Outcome(), engine.newestMilliseconds, false)
         let (runs, expiries) = (engine.takeChangedRuns(), engine.namespaces.expiries(at: milliseconds))
-        batch.perform { [indexes, outcome] database throws(StorageError) in
+        batch.perform { [indexes, outcome, limits = engine.limits] database throws(StorageError) in
             var writer = RunWriter(database, indexes: indexes)
+            writer.limits = limits
             for run in runs { try writer.write(run) }
             var budget = RunWriter.Budget(runCount: Self.deletedCountPerBatchMax + 2 * runs.count)
             for (namespace, end) in expiries {

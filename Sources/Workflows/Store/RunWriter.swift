@@ -20,6 +20,8 @@ package struct RunWriter {
     private var slots = SlotRows()
     private var waits = WaitRows()
     private var ends = RecentEnds()
+    /// They tell which Swift workflows are near a limit.
+    var limits = WorkflowLimits()
     /// Of the ended runs that it has deleted.
     private(set) var deletedCounts: [WorkflowStatus: Int] = [:]
 
@@ -51,6 +53,7 @@ package struct RunWriter {
             if state.status != .running, state.kind == .workflow { ends.add(state) }
         }
         try waits.write(run, at: index, awaitedMessage: stored.awaitedMessage, wasRunning: former != nil, in: database)
+        try Notice.write(stored, after: old, limits, in: database)
         let owner = run?.activeOwner
         let changing: [StateValue] = [
             .integer(stored.events.lastID), .integer(Int64(stored.historyByteCount)), .integer(stored.checkpointCount),
@@ -244,6 +247,8 @@ package struct RunWriter {
         guard let row else { return }
         try database.execute("DELETE FROM run_states WHERE run = ?", index)
         try database.execute("DELETE FROM run_events WHERE run = ?", index)
+        try Notice.removeAll(
+            of: run, in: RunSection(clamping: row.counted.namespace), endMilliseconds: row.end, database)
         // The run before it must not become the newest of its workflow: replicas delete at different times.
         try database.execute(
             """

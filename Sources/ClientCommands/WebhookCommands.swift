@@ -1,0 +1,67 @@
+import ArgumentParser
+import RaftoralMessages
+
+package struct WebhookCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "webhook", abstract: "Send webhooks again that were given up.",
+        subcommands: [Resend.self, Dismiss.self])
+
+    package init() {}
+
+    struct Selection: ParsableArguments {
+        @OptionGroup var scope: NamespaceOption
+        @Argument(help: "The workflow's id.") var id: String?
+        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
+        @Option(help: "Only those to this server, such as https://shop.example.com.") var origin: String?
+        @Flag(help: "All of the namespace that 'raftoral status' reports.") var all = false
+
+        func validate() throws {
+            let named = [id, run, origin].compactMap { $0 }
+            guard all == named.isEmpty, !named.contains("") else {
+                throw ValidationError("Name a workflow, --run or --origin, or else give --all.")
+            }
+        }
+
+        fileprivate func send(dismisses: Bool, _ client: ClusterClient, _ options: ClientOptions)
+            async throws(ClientFailure)
+        {
+            var request = ResendCallbacksRequest(
+                namespace: scope.namespace, workflowID: id ?? "", run: run ?? "", origin: origin ?? "",
+                dismisses: dismisses)
+            var count: UInt64 = 0
+            repeat {
+                let answer = try await client.call(request, kind: .write)
+                (count, request.pageToken) = (count &+ answer.count, answer.nextPageToken)
+            } while !request.pageToken.isEmpty
+            guard options.output != .json else { return Console.json(["count": count]) }
+            Console.out(
+                "✓ \(count) \(count == 1 ? "webhook is" : "webhooks are") \(dismisses ? "dismissed" : "sent again")")
+        }
+    }
+
+    struct Resend: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Send webhooks again that were given up.",
+            discussion: "Each begins with its first attempt, and is retried as usual.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var selection: Selection
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await selection.send(dismisses: false, client, options)
+        }
+    }
+
+    struct Dismiss: ClientCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Stop reporting webhooks that were given up.",
+            discussion: "You can still send them again by the id of their workflow.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var selection: Selection
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await selection.send(dismisses: true, client, options)
+        }
+    }
+}

@@ -1,0 +1,52 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// A limit that a run meets by living long. Continue-as-new resets all of them.
+package enum RunLimit: String, CaseIterable, Sendable {
+    case events, signals, updates, checkpoints
+    case bytes = "history bytes"
+
+    /// The part of a limit of its history, signals or updates from which a run is reported as near that limit.
+    package static let nearPercentMin = 80
+
+    package static func isNear(_ count: Int, _ limit: Int) -> Bool { count * 100 / nearPercentMin >= limit }
+}
+
+extension ExecutionState {
+    private var ownSignalCount: Int { signalRequestIDs.count - Int(inheritedSignalCount) }
+
+    /// The kind of messages of which it may get no further one.
+    package var reachedMessageLimit: RunLimit? {
+        ownSignalCount >= Execution.signalCountMax
+            ? .signals : updates.count >= Execution.updateCountMax ? .updates : nil
+    }
+
+    /// The limit that the run approaches or has reached; of several, one that ends it.
+    /// - Parameter count: of its events, or of the checkpoints of a Swift workflow.
+    package func nearLimit(count: Int64, historyByteCount: Int, _ limits: WorkflowLimits) -> RunLimit? {
+        guard status == .running else { return nil }
+        let isFunction = function != nil
+        if RunLimit.isNear(
+            historyByteCount, isFunction ? limits.historyByteCountPerRunMax : Execution.historyByteCountMax)
+        {
+            return .bytes
+        }
+        if RunLimit.isNear(Int(count), isFunction ? limits.checkpointCountPerRunMax : Int(Execution.eventCountMax)) {
+            return isFunction ? .checkpoints : .events
+        }
+        if RunLimit.isNear(ownSignalCount, Execution.signalCountMax) { return .signals }
+        return RunLimit.isNear(updates.count, Execution.updateCountMax) ? .updates : nil
+    }
+}
+
+extension EventLog {
+    /// The reason, if the last event says that the cluster has terminated the run for a limit. Nobody has asked for that, unlike for
+    /// the terminations by resets, deletions and policies.
+    package var limitTermination: String? {
+        guard case .workflowExecutionTerminatedEventAttributes(let end)? = event(count)?.attributes,
+            end.identity == ExecutionMachine.identity,
+            end.reason == "GrpcMessageTooLarge" || end.reason.hasSuffix("exceeds limit.")
+        else { return nil }
+        return end.reason.shortened(to: Trouble.nameByteCountMax)
+    }
+}

@@ -1,0 +1,147 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// What the verdict has to say of a run besides its wait. Few runs have a notice, and most of these have ended.
+///
+/// Each is a row of `run_tasks` without a queue. `priority` has the kind of notice, `due_ms` the end of the run as lists have it, `poll`
+/// the cause, and `pin` the type of the run.
+package enum Notice: Int64, Sendable {
+    /// The cause is the origin of its URL.
+    case lostCallback = 1
+    /// The cause is a `RunLimit`.
+    case nearLimit
+    /// The cause is the reason in the history.
+    case terminated
+
+    /// Notices of one kind and namespace that a diagnosis counts: lost callbacks, runs near a limit, and runs terminated for one.
+    static let noticeCountMax: Int64 = 100_000
+
+    private static let kind = 91
+    private static let rows =
+        "FROM run_tasks WHERE namespace = ? AND queue = '' AND kind = \(kind) AND fairness_key = ''"
+    private static let ofRun = "AND due_ms = ? AND run = ?"
+    private static let removal = "DELETE \(rows) AND priority IN (1, 2, 3) \(ofRun)"
+
+    // MARK: - Writing
+
+    /// An ordinary run costs no statement.
+    static func write(
+        _ stored: StoredExecution, after old: ExecutionState?, _ limits: WorkflowLimits,
+        in database: StateDatabase
+    ) throws(StorageError) {
+        let (count, byteCount) = (stored.checkpointCount, stored.historyByteCount)
+        let near = stored.state.nearLimit(count: count, historyByteCount: byteCount, limits)
+        // A history only grows. But the limits of a long Swift workflow may have been lower.
+        let wasNear =
+            old?.nearLimit(count: max(count, stored.events.lastID), historyByteCount: byteCount, limits) != nil
+            || (stored.events.lastID >= 1_000 || byteCount >= 1 << 20) && stored.state.function != nil
+        let hadLost = old?.callbacks.contains(where: \.isGivenUp) == true
+        guard near != nil || wasNear || hadLost || stored.state.status == .terminated || !stored.state.callbacks.isEmpty
+        else { return }
+        let (state, run) = (stored.state, stored.index)
+        if wasNear, let old { try nearLimit.remove(of: run, old, in: database) }
+        if let near { try nearLimit.add(near.rawValue, to: run, state, in: database) }
+        if hadLost, let old { try lostCallback.remove(of: run, old, in: database) }
+        for (place, callback) in state.callbacks.enumerated() where callback.isLost {
+            try lostCallback.add(callback.origin, place: place, to: run, state, in: database)
+        }
+        guard state.status == .terminated, state.kind == .workflow else { return }
+        guard state.resetRun == 0 else { return try terminated.remove(of: run, state, in: database) }
+        let last = stored.events.lastID
+        if stored.events.firstID <= last,
+            let reason = EventLog(stored.events.part(from: last, through: last).bytes)?.limitTermination
+        {
+            try terminated.add(reason, to: run, state, in: database)
+        }
+    }
+
+    private func add(
+        _ cause: String, place: Int = 0, to run: LogIndex, _ state: ExecutionState, in database: StateDatabase
+    )
+        throws(StorageError)
+    {
+        // The callbacks to one server are one problem, whatever their runs are.
+        let type = self == .lostCallback ? "" : state.request.workflowType?.name ?? ""
+        try database.execute(
+            """
+            INSERT OR REPLACE INTO run_tasks (namespace, priority, due_ms, run, event, poll, pin, queue, kind, fairness_key, attempt,
+            weight, bucket) VALUES (?, ?, ?, ?, ?, ?, ?, '', \(Self.kind), '', 0, 0, 0)
+            """, key(of: run, state) + [.integer(Int64(place)), .text(cause), .text(type)])
+    }
+
+    private func remove(of run: LogIndex, _ state: ExecutionState, in database: StateDatabase) throws(StorageError) {
+        try database.execute("DELETE \(Self.rows) AND priority = ? \(Self.ofRun)", key(of: run, state))
+    }
+
+    private func key(of run: LogIndex, _ state: ExecutionState) -> [StateValue] {
+        [
+            .integer(Int64(state.namespace)), .integer(rawValue), .integer(state.listedEndMilliseconds),
+            .number(run.rawValue),
+        ]
+    }
+
+    static func removeAll(of run: LogIndex, in section: RunSection, endMilliseconds: Int64, _ database: StateDatabase)
+        throws(StorageError)
+    {
+        try database.execute(
+            removal, .integer(Int64(section.namespace)), .integer(endMilliseconds), .number(run.rawValue))
+    }
+
+    // MARK: - Reading
+
+    /// The notices with one cause and type.
+    package struct Group: Sendable {
+        package let cause: String
+        package let type: String
+        package fileprivate(set) var count: UInt64 = 0
+        /// The first few, each with the place of a callback.
+        package fileprivate(set) var runs: [(run: LogIndex, place: Int)] = []
+    }
+
+    /// The largest first.
+    /// - Parameter milliseconds: runs that have ended before this time are left out.
+    package func groups(
+        in namespace: Namespace.Number, since milliseconds: Int64, runCount: Int, _ database: StateDatabase
+    ) throws(StorageError) -> [Group] {
+        var (places, groups): ([[UTF8Key]: Int], [Group]) = ([:], [])
+        try database.each(
+            "SELECT poll, pin, run, event \(Self.rows) AND priority = ? AND due_ms >= ? ORDER BY due_ms, run, event LIMIT ?",
+            [.integer(Int64(namespace)), .integer(rawValue), .integer(milliseconds), .integer(Self.noticeCountMax)]
+        ) { row in
+            let key = [UTF8Key(row.text(0)), UTF8Key(row.text(1))]
+            let place = places[key] ?? groups.count
+            if place == groups.count {
+                guard place < Self.noticeGroupCountMax else { return }
+                places[key] = place
+                groups.append(Group(cause: key[0].text, type: key[1].text))
+            }
+            groups[place].count += 1
+            if groups[place].runs.count < runCount {
+                groups[place].runs.append((LogIndex(row.number(2)), Int(row.integer(3))))
+            }
+        }
+        return groups.ordered { $0.count > $1.count }
+    }
+
+    /// Causes and types by which a diagnosis groups the notices of one kind and namespace.
+    static let noticeGroupCountMax = 1_000
+
+    /// - Parameter cause: empty for any.
+    package func runs(
+        in namespace: Namespace.Number, cause: String, after run: LogIndex, count: Int, _ database: StateDatabase
+    )
+        throws(StorageError) -> [LogIndex]
+    {
+        var runs: [LogIndex] = []
+        try database.each(
+            "SELECT DISTINCT run \(Self.rows) AND priority = ? AND ? IN ('', poll) AND run > ? ORDER BY run LIMIT ?",
+            [
+                .integer(Int64(namespace)), .integer(rawValue), .text(cause), .number(run.rawValue),
+                .integer(Int64(count)),
+            ]
+        ) { runs.append(LogIndex($0.number(0))) }
+        return runs
+    }
+}

@@ -1,6 +1,7 @@
 """Nexus over HTTP: endpoints with URLs, their completions, and callers outside the cluster."""
 
 import concurrent.futures
+import gzip
 
 import pytest
 from http_client import send
@@ -68,6 +69,12 @@ def test_a_response_ends_the_operation(p, server, status, body, headers, end, wo
     assert words in p.events(end)[-1][1].failure.cause.message
 
 
+def test_a_compressed_result_is_decoded(p, server):
+    p.run(p.operation())
+    server.next().answer(200, gzip.compress(b'"hi"'), content_type="application/json", content_encoding="gzip")
+    assert p.events("completed")[-1][1].result.data == b'"hi"'
+
+
 def test_names_and_headers_cannot_lead_a_request_elsewhere(p, server):
     p.run(p.operation(service=".."), p.operation(nexus_header={"Host": "other"}), p.operation(nexus_header={"a": "\n"}))
 
@@ -129,13 +136,22 @@ def test_a_caller_outside_starts_and_cancels_operations_of_workers(follower, p):
         call, task = post(f"/namespaces/default/task-queues/{p.name}/nexus-services/Shop/order")
         p.succeed(task)
         assert (call.result().status, call.result().json) == (200, "done")
+        assert "content-security-policy" not in call.result().headers
+        call, task = post(path)
+        page = {"metadata": {"encoding": b"unknown/nexus-content", "type": b"text/html"}, "data": b"<p>"}
+        p.answer(task, start_operation={"sync_success": {"payload": page}})
+        assert "content-security-policy" in call.result().headers
+        call, task = post(path, temporal_nexus_failure_support="true")
+        p.answer(task, start_operation={"failure": {"message": "no"}})
+        error = call.result().json
+        assert (call.result().status, error["metadata"]["type"], error["details"]) == (424, "nexus.OperationError", {"state": "failed"})
         call, task = post(path)
         p.attempt("RespondNexusTaskFailed", task_token=task.task_token, failure=handler_error("CONFLICT", "taken"))
         assert (call.result().status, call.result().json["message"]) == (409, "taken")
     for wrong, headers, status in [
         (path, {"request_timeout": "100ms"}, 520), (path, {"request_timeout": "soon"}, 400), (f"{path}/cancel", {}, 400),
         (f"{path}%00", {}, 400), (f"{path}/other", {}, 404), ("/nexus/endpoints/none/services/a/b", {}, 404),
-        ("/namespaces/none/task-queues/q/nexus-services/a/b", {}, 404),
+        ("/namespaces/none/task-queues/q/nexus-services/a/b", {}, 404), (path, {"content_encoding": "gzip"}, 400),
     ]:  # fmt: skip
         assert send(follower, "POST", wrong, **headers).status == status, wrong
 

@@ -5,6 +5,7 @@ import json
 import grpc
 import pytest
 from http_client import metric
+from nexus_player import NexusPlayer
 from nodes import Processes, free_port, leader_and_followers, wait_for
 from temporal_player import LONG, Player, command, payloads
 from temporal_scenes import answer_update, update_messages, update_request
@@ -109,7 +110,7 @@ def test_an_update_reports_its_outcome_while_its_workflow_runs(p, server):
     callbacks(p, "SUCCEEDED", 2)
 
 
-def test_a_refused_callback_is_not_sent_again(shared, p, server):
+def test_a_refused_callback_is_sent_again_only_when_an_operator_says_so(shared, p, server):
     start(p, f"{server.url}/secret-path")
     p.terminate()
     server.next().answer(400, {"message": "unknown ticket"})
@@ -118,6 +119,54 @@ def test_a_refused_callback_is_not_sent_again(shared, p, server):
     wait_for("the log line", lambda: "a callback was refused" in node.err.text)
     assert "secret-path" not in node.err.text
     assert metric(node, 'raftoral_outside_calls_total{kind="callback",outcome="failed"}') == 1
+    code, text, *_ = shared[0].run("status", "--address", node.address)
+    assert (code, "1 callback was given up" in text, "secret-path" in text, len(server.seen)) == (1, True, False, 1)
+    for words, status in [(["resend", "--origin", server.url], 400), (["dismiss", "--all"], None), (["resend", p.name], 200)]:
+        assert "1 webhook is" in shared[0].run("webhook", *words, "--address", node.address)[1]
+        if status:
+            server.next().answer(status)
+            callbacks(p, "SUCCEEDED" if status == 200 else "FAILED")
+
+
+def test_the_deletion_of_a_namespace_tells_callers_and_webhooks(shared, server):
+    p = NexusPlayer(shared[1].channel, "moved", handler_namespace="former")
+    p.until(lambda _: True, "RegisterNamespace", workflow_execution_retention_period={"seconds": 600}, **p.there)
+    endpoint = p.create_endpoint()
+    p.run(p.operation())
+    task = p.nexus_task()
+    p.start_handler(task)
+    p.accept(task)
+    start(p, server.url, **p.there)
+    assert p.attempt("DeleteNamespace", **p.there).code == grpc.StatusCode.FAILED_PRECONDITION
+    assert p.callbacks()[0].state == CallbackState.CALLBACK_STATE_STANDBY
+    p.call("DeleteNexusEndpoint", id=endpoint.id, version=endpoint.version)
+    deletion = p.begin("DeleteNamespace", **p.there)
+    assert server.next().answer(200).headers["nexus-operation-state"] == "failed"
+    deletion.response()
+    assert p.events("failed")[-1][1].failure.cause.message == "operation terminated"
+    p.terminate()
+
+
+def test_the_verdict_has_a_terminated_workflow_and_the_schedule_that_has_paused_itself(shared, p):
+    processes, node = shared
+    there = {"namespace": "stopped"}
+    p.until(lambda _: True, "RegisterNamespace", workflow_execution_retention_period={"seconds": 600}, **there)
+    start(p, **there)
+    task = p.until(lambda task: task.task_token, "PollWorkflowTaskQueue", task_queue=p.queue, **there)
+    p.call("RespondWorkflowTaskFailed", task_token=task.task_token, cause="WORKFLOW_TASK_FAILED_CAUSE_GRPC_MESSAGE_TOO_LARGE", **there)
+    action = {"workflow_id": "n", "workflow_type": {"name": "N"}, "task_queue": p.queue, "workflow_run_timeout": {"seconds": 1}}
+    schedule = {"spec": {}, "action": {"start_workflow": action}, "policies": {"pause_on_failure": True}}
+    p.call("CreateSchedule", schedule_id="nightly", schedule=schedule, initial_patch={"trigger_immediately": {}}, **there)
+
+    def problems():
+        found = json.loads(processes.run("status", "-n", "stopped", "--address", node.address, "--output", "json")[1])["problems"]
+        return [(problem["reason"], problem.get("scheduleID", problem["workflowID"])) for problem in found]
+
+    wait_for("both problems", lambda: problems() == [("ScheduleStopped", "nightly"), ("Terminated", p.name)])
+    wait_for("the log line", lambda: "the cluster has terminated a workflow" in node.err.text)
+    p.call("PatchSchedule", schedule_id="nightly", patch={"pause": "we know"}, **there)
+    p.call("DeleteWorkflowExecution", workflow_execution=p.execution, **there)
+    assert problems() == []
 
 
 def test_a_callback_that_keeps_failing_is_a_problem_until_its_workflow_is_deleted(shared, p, server):

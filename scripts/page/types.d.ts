@@ -215,7 +215,7 @@ type Job = Strings<"jobId" | "state" | "operationType" | "startTime" | "closeTim
 interface Problem
   extends Execution,
     Strings<"reason" | "count" | "summary" | "remedy" | "sinceMilliseconds" | "query" | "taskQueue" | "activityType">,
-    Strings<"cause" | "buildId"> {
+    Strings<"cause" | "buildId" | "scheduleId"> {
   workflowTypes?: string[];
   isOfActivities?: boolean;
   isOfOperations?: boolean;
@@ -282,6 +282,7 @@ interface ActivityInfo
 /** The response of each method that the page calls. */
 interface Calls {
   GetOverview: Overview;
+  ResendCallbacks: Strings<"count" | "nextPageToken">;
   GetWaits: { waits?: Wait[] };
   ListQueues: { queues?: Queue[]; omittedCount?: number; learnsAboutWorkers?: boolean };
   ListWorkers: Paged & { workersInfo?: { workerHeartbeat?: WorkerReport }[] };

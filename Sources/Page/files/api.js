@@ -1,7 +1,7 @@
 // Calls of the node that served the page, and the caller's token.
 
 export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, unavailable: 14, unauthenticated: 16 };
-const DIAGNOSIS = ["GetOverview", "GetWaits", "ListQueues"];
+const DIAGNOSIS = ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks"];
 /** The task queue of Swift workflows. */
 export const FUNCTION_QUEUE = "raftoral/functions";
 

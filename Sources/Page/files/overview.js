@@ -2,7 +2,7 @@
 import { start } from "./actions.js";
 import { FUNCTION_QUEUE } from "./api.js";
 import { bulk } from "./bulk.js";
-import { actionButton, command } from "./dialog.js";
+import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, int, plural, quote, words } from "./format.js";
 import { copyable, countLink, dotted, empty, explanation, id, link, muted, name, notes, table, verdict, when } from "./parts.js";
@@ -16,11 +16,39 @@ const WAITS = {
 };
 
 /**
+ * What the count of a problem is of, unless it is of stuck workflows.
+ * @type {Record<string, string>}
+ */
+const SUBJECTS = {
+  "callback fails": "callback", "callback lost": "callback", "schedule stopped": "schedule", "runs fail": "failed run",
+  "near limit": "workflow", terminated: "terminated workflow",
+};
+
+/** @param {string} verb @param {string | undefined} origin @param {boolean} dismisses */
+const webhookButton = (verb, origin, dismisses) => actionButton(`${verb}…`, () => openAction({
+  title: `Webhooks to ${origin}`,
+  text: dismisses ? "They are not sent, and are no longer reported." : "Each one that was given up begins with its first attempt.",
+  verb,
+  command: () => command(`raftoral webhook ${dismisses ? "dismiss" : "resend"}`, { origin }),
+  async perform() {
+    let [total, pageToken] = [0, ""];
+    do {
+      const answer = await send("ResendCallbacks", { origin, dismisses, pageToken });
+      total += int(answer.count);
+      pageToken = answer.nextPageToken ?? "";
+    } while (pageToken);
+    return `${plural(total, "webhook")} ${dismisses ? "dismissed" : "sent again"}.`;
+  },
+}));
+
+/**
  * The buttons that help with a problem.
  * @param {Problem} problem
  */
-export function remedies({ reason, query = "", activityType, taskQueue, cause, isOfActivities }) {
-  if (taskQueue === FUNCTION_QUEUE || isDown()) return null;
+export function remedies({ reason, query = "", activityType, taskQueue, cause, isOfActivities, scheduleId }) {
+  if (taskQueue === FUNCTION_QUEUE || isDown() || reason === "WAIT_REASON_MESSAGE_LIMIT") return null;
+  if (scheduleId) return h("a.button", { href: href("schedules", { id: scheduleId }) }, "See schedule");
+  if (reason === "WAIT_REASON_CALLBACK_LOST") return [webhookButton("Send again", cause, false), webhookButton("Dismiss", cause, true)];
   if (reason === "WAIT_REASON_ACTIVITY_FAILS") {
     return !isOfActivities && actionButton("Retry now", () => bulk("Retry now", query, activityType));
   }
@@ -37,13 +65,15 @@ function problemRow(problem) {
   const oldest = problem.isOfActivities ? href("activities", { id: problem.workflowId, run: problem.runId })
     : problem.isOfOperations ? runs : runHref(problem);
   const isSingle = int(total) === 1;
-  return h("li.problem", { key: runs },
-    h("a.count", { href: runs, class: int(total) > 9999 && "large", "aria-label": plural(total, "stuck workflow") }, count(total)),
+  const subject = SUBJECTS[words(problem.reason, "REASON")] ?? "stuck workflow";
+  const schedule = problem.scheduleId && href("schedules", { id: problem.scheduleId });
+  return h("li.problem", { key: `${problem.reason} ${problem.cause} ${runs}` },
+    h("a.count", { href: schedule || runs, class: int(total) > 9999 && "large", "aria-label": plural(total, subject) }, count(total)),
     h("div",
-      explanation(summary, isSingle ? oldest : runs),
+      explanation(summary, schedule || (isSingle ? oldest : runs)),
       h("p", problem.remedy),
       h("p.meta", dotted(
-        [!isSingle && "oldest: ", id(problem.workflowId, oldest)],
+        problem.workflowId && [!isSingle && "oldest: ", id(problem.workflowId, oldest)],
         problem.workflowTypes && name(problem.workflowTypes.join(", ")),
         attempt > 1 && `attempt ${count(attempt)}`,
         problem.buildId && ["build ", id(problem.buildId.slice(0, 12))],

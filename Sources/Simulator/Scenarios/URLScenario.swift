@@ -1,8 +1,10 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralMessages
 import RaftoralTemporalMessages
 
 /// A workflow calls an operation at a URL, and reports its result to another one. The first response to each is lost.
+/// Then the receiver refuses the callback, until an operator has it sent again.
 final class URLScenario: Scenario {
     private static let oneRequest = "all attempts of an operation at a URL have one request id"
     private static let arrives = "a callback reaches its URL with the result of its workflow"
@@ -11,6 +13,8 @@ final class URLScenario: Scenario {
     private let worker: ScenarioWorker
     private var requestID: String?
     private var callbackCount = 0
+    private var isFixed = false
+    private var isAccepted = false
 
     init(_ client: ScenarioClient) { (self.client, worker) = (client, ScenarioWorker(client)) }
 
@@ -56,13 +60,24 @@ final class URLScenario: Scenario {
         guard request.target.url.path != "/ended" else {
             if request.body != result { client.fail(Self.arrives, "it has another body") }
             callbackCount += 1
-            return callbackCount == 1 ? nil : OutsideResponse(status: 200)
+            isAccepted = isFixed
+            return callbackCount == 1 ? nil : OutsideResponse(status: isFixed ? 200 : 400)
         }
         let id = request.fields.first { $0.name == "nexus-request-id" }?.value
         defer { requestID = id }
         guard let requestID else { return nil }
         if id != requestID { client.fail(Self.oneRequest, "\(id ?? "none") follows \(requestID)") }
         return OutsideResponse(status: 200, fields: [("content-type", "application/json")], body: result)
+    }
+
+    private func resend() {
+        isFixed = true
+        client.call(
+            DiagnosisServicePath.resendCallbacks, ResendCallbacksRequest(origin: "http://\(host)"),
+            ResendCallbacksResponse.self
+        ) { [unowned self] _ in
+            client.after(100) { [unowned self] in awaitCallback() }
+        }
     }
 
     private func awaitCallback() {
@@ -72,10 +87,11 @@ final class URLScenario: Scenario {
             Temporal.DescribeWorkflowExecutionResponse.self
         ) { [unowned self] answer in
             let state = (try? answer.get())?.callbacks.first?.state
-            guard state == .succeeded || state == .failed else {
+            if state == .failed { return resend() }
+            guard state == .succeeded else {
                 return client.after(500) { [unowned self] in awaitCallback() }
             }
-            guard state == .succeeded, callbackCount > 1 else {
+            guard isAccepted else {
                 return client.fail(Self.arrives, "it has ended although its URL has not accepted it")
             }
             client.finish()

@@ -16,6 +16,9 @@ struct StoreMigration {
     /// From this version on, Swift runs begin among the executions.
     private static let convertedVersion: Int64 = 4
 
+    /// The first one with the present tables. Later versions need no migration.
+    private static let version = EngineTables.schemaVersionOfLevel7
+
     let database: StateDatabase
     let indexes: [any RunIndex.Type]
 
@@ -28,7 +31,7 @@ struct StoreMigration {
             // The membership's store has the tables of its release, too, but they are empty.
             let hasOldTables = try database.hasTable("executions")
             guard group != GroupID.membership.rawValue,
-                hasOldTables || group != nil && version < EngineTables.schemaVersion
+                hasOldTables || group != nil && version < Self.version
             else { return }
             // The old and the new rows of one transaction, and a compact copy of the whole.
             if !database.isTrial { try database.requireSpace(for: try database.byteCount / 2 * 3, to: "migrate") }
@@ -41,7 +44,7 @@ struct StoreMigration {
         for step in database.isTrial ? [moveExecution] : [moveExecution, moveEndedRun] {
             var last: Int64? = 0
             while last != nil {
-                report("migrating \(database.path) to format \(EngineTables.schemaVersion): \(done) of \(total) runs")
+                report("migrating \(database.path) to format \(Self.version): \(done) of \(total) runs")
                 try database.transaction { () throws(StorageError) in
                     var (writer, byteCount) = (RunWriter(database, indexes: indexes), 0)
                     for _ in 0..<Self.runCountPerTransactionMax where byteCount < Self.byteCountPerTransactionMax {
@@ -74,7 +77,7 @@ struct StoreMigration {
             CREATE TABLE IF NOT EXISTS search_attributes (name TEXT, type INTEGER);
             DROP INDEX IF EXISTS executions_remembered; DROP INDEX IF EXISTS executions_forgotten;
             DROP INDEX IF EXISTS executions_by_workflow;
-            PRAGMA user_version = \(EngineTables.schemaVersion);
+            PRAGMA user_version = \(Self.version);
             """)
         var state =
             try database.first("SELECT state FROM engine") { try? MachineState(stored: $0.bytes(0)) }.flatMap { $0 }

@@ -7,7 +7,10 @@ import RaftoralTemporalMessages
 package struct EngineTables {
     package typealias Statement = (sql: String, values: [StateValue])
 
-    package static let schemaVersion: Int64 = 5
+    /// Has the tables of version 5, and the fields that protocol level 8 adds to their messages.
+    package static let schemaVersion: Int64 = 6
+    /// A store keeps this version below level 8, so that release 0.3.0 can use its images during a rolling upgrade.
+    package static let schemaVersionOfLevel7: Int64 = 5
 
     static let tables = Tables(
         creation: """
@@ -34,7 +37,8 @@ package struct EngineTables {
     // MARK: - Writing
 
     mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
-        batch.schemaVersion = Self.schemaVersion
+        batch.schemaVersion =
+            engine.storedState.level >= Version.correctionsLevel ? Self.schemaVersion : Self.schemaVersionOfLevel7
         batch.blob = engine.storedSettings
         let state = Self.statement(engine.storedState)
         batch.execute(state.sql, state.values)

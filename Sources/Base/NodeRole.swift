@@ -15,6 +15,8 @@ public enum DiskCondition: UInt32, Sendable, CaseIterable {
     case full = 2
     /// Its own is in order, but no majority of a group that it leads has room for commands.
     case fullMajority = 3
+    /// A state store is damaged: the node votes, and applies nothing.
+    case damaged = 4
 }
 
 /// Whether an instance of a node may take part. Raw values are those of `raftoral.HandshakeVerdict`.

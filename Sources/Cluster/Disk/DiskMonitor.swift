@@ -54,6 +54,7 @@ final class DiskMonitor {
         switch ownCondition(now) {
         case .healthy: return nil
         case .slow: return "\(name) is slow"
+        case .damaged: return "\(name) has a damaged state store"
         case .full, .fullMajority:
             let isLog = writes.isWaitingForSpace || durableLog.isShortOfSpace
             let shortage = isLog ? durableLog.shortage : shortages.min { $0.key < $1.key }?.value ?? .bytes
@@ -156,7 +157,7 @@ final class DiskMonitor {
     func advertisedProblem(_ condition: DiskCondition, _ now: Nanoseconds) -> String {
         switch condition {
         case .healthy: ""
-        case .slow, .full: problem(now) ?? ""
+        case .slow, .full, .damaged: problem(now) ?? ""
         case .fullMajority:
             groups.lazy.filter(\.isLeader).compactMap { self.neededFullVoter(of: $0) }.first
                 .flatMap { problem(of: $0, now) } ?? ""
@@ -212,6 +213,7 @@ final class DiskMonitor {
                 .warning, "the disk is full: commands are refused until there is space again",
                 ["reason": "\(problem(node.clock.now) ?? "")"])
         case .slow: node.log(.warning, "the disk is slow: this node leads nothing that another one can lead")
+        case .damaged: return
         case .healthy: node.log(.notice, "the disk is in order again")
         }
     }

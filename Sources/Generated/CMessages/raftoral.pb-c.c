@@ -457,6 +457,96 @@ void   raftoral__read_image_request__free_unpacked
   assert(message->base.descriptor == &raftoral__read_image_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__offer_image_request__init
+                     (Raftoral__OfferImageRequest         *message)
+{
+  static const Raftoral__OfferImageRequest init_value = RAFTORAL__OFFER_IMAGE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__offer_image_request__get_packed_size
+                     (const Raftoral__OfferImageRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__offer_image_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__offer_image_request__pack
+                     (const Raftoral__OfferImageRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__offer_image_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__offer_image_request__pack_to_buffer
+                     (const Raftoral__OfferImageRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__offer_image_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__OfferImageRequest *
+       raftoral__offer_image_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__OfferImageRequest *)
+     protobuf_c_message_unpack (&raftoral__offer_image_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__offer_image_request__free_unpacked
+                     (Raftoral__OfferImageRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__offer_image_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__offer_image_response__init
+                     (Raftoral__OfferImageResponse         *message)
+{
+  static const Raftoral__OfferImageResponse init_value = RAFTORAL__OFFER_IMAGE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__offer_image_response__get_packed_size
+                     (const Raftoral__OfferImageResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__offer_image_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__offer_image_response__pack
+                     (const Raftoral__OfferImageResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__offer_image_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__offer_image_response__pack_to_buffer
+                     (const Raftoral__OfferImageResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__offer_image_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__OfferImageResponse *
+       raftoral__offer_image_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__OfferImageResponse *)
+     protobuf_c_message_unpack (&raftoral__offer_image_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__offer_image_response__free_unpacked
+                     (Raftoral__OfferImageResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__offer_image_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__read_image_response__init
                      (Raftoral__ReadImageResponse         *message)
 {
@@ -3181,6 +3271,276 @@ void   raftoral__delete_response__free_unpacked
   assert(message->base.descriptor == &raftoral__delete_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__begin_verify_request__init
+                     (Raftoral__BeginVerifyRequest         *message)
+{
+  static const Raftoral__BeginVerifyRequest init_value = RAFTORAL__BEGIN_VERIFY_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__begin_verify_request__get_packed_size
+                     (const Raftoral__BeginVerifyRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__begin_verify_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__begin_verify_request__pack
+                     (const Raftoral__BeginVerifyRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__begin_verify_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__begin_verify_request__pack_to_buffer
+                     (const Raftoral__BeginVerifyRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__begin_verify_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__BeginVerifyRequest *
+       raftoral__begin_verify_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__BeginVerifyRequest *)
+     protobuf_c_message_unpack (&raftoral__begin_verify_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__begin_verify_request__free_unpacked
+                     (Raftoral__BeginVerifyRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__begin_verify_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__begin_verify_response__init
+                     (Raftoral__BeginVerifyResponse         *message)
+{
+  static const Raftoral__BeginVerifyResponse init_value = RAFTORAL__BEGIN_VERIFY_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__begin_verify_response__get_packed_size
+                     (const Raftoral__BeginVerifyResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__begin_verify_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__begin_verify_response__pack
+                     (const Raftoral__BeginVerifyResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__begin_verify_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__begin_verify_response__pack_to_buffer
+                     (const Raftoral__BeginVerifyResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__begin_verify_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__BeginVerifyResponse *
+       raftoral__begin_verify_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__BeginVerifyResponse *)
+     protobuf_c_message_unpack (&raftoral__begin_verify_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__begin_verify_response__free_unpacked
+                     (Raftoral__BeginVerifyResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__begin_verify_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__get_checksums_request__init
+                     (Raftoral__GetChecksumsRequest         *message)
+{
+  static const Raftoral__GetChecksumsRequest init_value = RAFTORAL__GET_CHECKSUMS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_checksums_request__get_packed_size
+                     (const Raftoral__GetChecksumsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__get_checksums_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_checksums_request__pack
+                     (const Raftoral__GetChecksumsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_checksums_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_checksums_request__pack_to_buffer
+                     (const Raftoral__GetChecksumsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_checksums_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetChecksumsRequest *
+       raftoral__get_checksums_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetChecksumsRequest *)
+     protobuf_c_message_unpack (&raftoral__get_checksums_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_checksums_request__free_unpacked
+                     (Raftoral__GetChecksumsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_checksums_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__get_checksums_response__init
+                     (Raftoral__GetChecksumsResponse         *message)
+{
+  static const Raftoral__GetChecksumsResponse init_value = RAFTORAL__GET_CHECKSUMS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_checksums_response__get_packed_size
+                     (const Raftoral__GetChecksumsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__get_checksums_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_checksums_response__pack
+                     (const Raftoral__GetChecksumsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_checksums_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_checksums_response__pack_to_buffer
+                     (const Raftoral__GetChecksumsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_checksums_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetChecksumsResponse *
+       raftoral__get_checksums_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetChecksumsResponse *)
+     protobuf_c_message_unpack (&raftoral__get_checksums_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_checksums_response__free_unpacked
+                     (Raftoral__GetChecksumsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_checksums_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__run_checksum__init
+                     (Raftoral__RunChecksum         *message)
+{
+  static const Raftoral__RunChecksum init_value = RAFTORAL__RUN_CHECKSUM__INIT;
+  *message = init_value;
+}
+size_t raftoral__run_checksum__get_packed_size
+                     (const Raftoral__RunChecksum *message)
+{
+  assert(message->base.descriptor == &raftoral__run_checksum__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__run_checksum__pack
+                     (const Raftoral__RunChecksum *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__run_checksum__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__run_checksum__pack_to_buffer
+                     (const Raftoral__RunChecksum *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__run_checksum__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RunChecksum *
+       raftoral__run_checksum__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RunChecksum *)
+     protobuf_c_message_unpack (&raftoral__run_checksum__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__run_checksum__free_unpacked
+                     (Raftoral__RunChecksum *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__run_checksum__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__table_checksum__init
+                     (Raftoral__TableChecksum         *message)
+{
+  static const Raftoral__TableChecksum init_value = RAFTORAL__TABLE_CHECKSUM__INIT;
+  *message = init_value;
+}
+size_t raftoral__table_checksum__get_packed_size
+                     (const Raftoral__TableChecksum *message)
+{
+  assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__table_checksum__pack
+                     (const Raftoral__TableChecksum *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__table_checksum__pack_to_buffer
+                     (const Raftoral__TableChecksum *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__TableChecksum *
+       raftoral__table_checksum__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__TableChecksum *)
+     protobuf_c_message_unpack (&raftoral__table_checksum__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__table_checksum__free_unpacked
+                     (Raftoral__TableChecksum *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__table_checksum__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__upgrade_request__init
                      (Raftoral__UpgradeRequest         *message)
 {
@@ -4751,6 +5111,121 @@ const ProtobufCMessageDescriptor raftoral__read_image_request__descriptor =
   raftoral__read_image_request__field_indices_by_name,
   1,  raftoral__read_image_request__number_ranges,
   (ProtobufCMessageInit) raftoral__read_image_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__offer_image_request__field_descriptors[4] =
+{
+  {
+    "cluster_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OfferImageRequest, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OfferImageRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "from_node_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OfferImageRequest, from_node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lowest_index",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OfferImageRequest, lowest_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__offer_image_request__field_indices_by_name[] = {
+  0,   /* field[0] = cluster_id */
+  2,   /* field[2] = from_node_id */
+  1,   /* field[1] = group_id */
+  3,   /* field[3] = lowest_index */
+};
+static const ProtobufCIntRange raftoral__offer_image_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__offer_image_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.OfferImageRequest",
+  "OfferImageRequest",
+  "Raftoral__OfferImageRequest",
+  "raftoral",
+  sizeof(Raftoral__OfferImageRequest),
+  4,
+  raftoral__offer_image_request__field_descriptors,
+  raftoral__offer_image_request__field_indices_by_name,
+  1,  raftoral__offer_image_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__offer_image_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__offer_image_response__field_descriptors[1] =
+{
+  {
+    "raft_message",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OfferImageResponse, raft_message),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__offer_image_response__field_indices_by_name[] = {
+  0,   /* field[0] = raft_message */
+};
+static const ProtobufCIntRange raftoral__offer_image_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__offer_image_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.OfferImageResponse",
+  "OfferImageResponse",
+  "Raftoral__OfferImageResponse",
+  "raftoral",
+  sizeof(Raftoral__OfferImageResponse),
+  1,
+  raftoral__offer_image_response__field_descriptors,
+  raftoral__offer_image_response__field_indices_by_name,
+  1,  raftoral__offer_image_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__offer_image_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__read_image_response__field_descriptors[2] =
@@ -10066,6 +10541,364 @@ const ProtobufCMessageDescriptor raftoral__delete_response__descriptor =
   (ProtobufCMessageInit) raftoral__delete_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__begin_verify_request__field_descriptors[1] =
+{
+  {
+    "after_index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__BeginVerifyRequest, after_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__begin_verify_request__field_indices_by_name[] = {
+  0,   /* field[0] = after_index */
+};
+static const ProtobufCIntRange raftoral__begin_verify_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__begin_verify_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.BeginVerifyRequest",
+  "BeginVerifyRequest",
+  "Raftoral__BeginVerifyRequest",
+  "raftoral",
+  sizeof(Raftoral__BeginVerifyRequest),
+  1,
+  raftoral__begin_verify_request__field_descriptors,
+  raftoral__begin_verify_request__field_indices_by_name,
+  1,  raftoral__begin_verify_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__begin_verify_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__begin_verify_response__field_descriptors[1] =
+{
+  {
+    "verify_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__BeginVerifyResponse, verify_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__begin_verify_response__field_indices_by_name[] = {
+  0,   /* field[0] = verify_id */
+};
+static const ProtobufCIntRange raftoral__begin_verify_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__begin_verify_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.BeginVerifyResponse",
+  "BeginVerifyResponse",
+  "Raftoral__BeginVerifyResponse",
+  "raftoral",
+  sizeof(Raftoral__BeginVerifyResponse),
+  1,
+  raftoral__begin_verify_response__field_descriptors,
+  raftoral__begin_verify_response__field_indices_by_name,
+  1,  raftoral__begin_verify_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__begin_verify_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_checksums_request__field_descriptors[1] =
+{
+  {
+    "verify_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetChecksumsRequest, verify_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_checksums_request__field_indices_by_name[] = {
+  0,   /* field[0] = verify_id */
+};
+static const ProtobufCIntRange raftoral__get_checksums_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__get_checksums_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetChecksumsRequest",
+  "GetChecksumsRequest",
+  "Raftoral__GetChecksumsRequest",
+  "raftoral",
+  sizeof(Raftoral__GetChecksumsRequest),
+  1,
+  raftoral__get_checksums_request__field_descriptors,
+  raftoral__get_checksums_request__field_indices_by_name,
+  1,  raftoral__get_checksums_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_checksums_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_checksums_response__field_descriptors[5] =
+{
+  {
+    "applied_index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetChecksumsResponse, applied_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__GetChecksumsResponse, n_runs),
+    offsetof(Raftoral__GetChecksumsResponse, runs),
+    &raftoral__run_checksum__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "tables",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__GetChecksumsResponse, n_tables),
+    offsetof(Raftoral__GetChecksumsResponse, tables),
+    &raftoral__table_checksum__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_index",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetChecksumsResponse, last_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "node_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetChecksumsResponse, node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_checksums_response__field_indices_by_name[] = {
+  0,   /* field[0] = applied_index */
+  3,   /* field[3] = last_index */
+  4,   /* field[4] = node_id */
+  1,   /* field[1] = runs */
+  2,   /* field[2] = tables */
+};
+static const ProtobufCIntRange raftoral__get_checksums_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__get_checksums_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetChecksumsResponse",
+  "GetChecksumsResponse",
+  "Raftoral__GetChecksumsResponse",
+  "raftoral",
+  sizeof(Raftoral__GetChecksumsResponse),
+  5,
+  raftoral__get_checksums_response__field_descriptors,
+  raftoral__get_checksums_response__field_indices_by_name,
+  1,  raftoral__get_checksums_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_checksums_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__run_checksum__field_descriptors[6] =
+{
+  {
+    "index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunChecksum, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace_name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunChecksum, namespace_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunChecksum, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "uuid",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunChecksum, uuid),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunChecksum, state),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "history",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunChecksum, history),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__run_checksum__field_indices_by_name[] = {
+  5,   /* field[5] = history */
+  0,   /* field[0] = index */
+  1,   /* field[1] = namespace_name */
+  4,   /* field[4] = state */
+  3,   /* field[3] = uuid */
+  2,   /* field[2] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__run_checksum__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__run_checksum__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunChecksum",
+  "RunChecksum",
+  "Raftoral__RunChecksum",
+  "raftoral",
+  sizeof(Raftoral__RunChecksum),
+  6,
+  raftoral__run_checksum__field_descriptors,
+  raftoral__run_checksum__field_indices_by_name,
+  1,  raftoral__run_checksum__number_ranges,
+  (ProtobufCMessageInit) raftoral__run_checksum__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__table_checksum__field_descriptors[2] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TableChecksum, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "checksum",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__TableChecksum, checksum),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__table_checksum__field_indices_by_name[] = {
+  1,   /* field[1] = checksum */
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange raftoral__table_checksum__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__table_checksum__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.TableChecksum",
+  "TableChecksum",
+  "Raftoral__TableChecksum",
+  "raftoral",
+  sizeof(Raftoral__TableChecksum),
+  2,
+  raftoral__table_checksum__field_descriptors,
+  raftoral__table_checksum__field_indices_by_name,
+  1,  raftoral__table_checksum__number_ranges,
+  (ProtobufCMessageInit) raftoral__table_checksum__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 #define raftoral__upgrade_request__field_descriptors NULL
 #define raftoral__upgrade_request__field_indices_by_name NULL
 #define raftoral__upgrade_request__number_ranges NULL
@@ -11497,12 +12330,13 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[8] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[9] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
   { "StreamMessages", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "ReadImage", &raftoral__read_image_request__descriptor, &raftoral__read_image_response__descriptor },
+  { "OfferImage", &raftoral__offer_image_request__descriptor, &raftoral__offer_image_response__descriptor },
   { "Handshake", &raftoral__handshake_request__descriptor, &raftoral__handshake_response__descriptor },
   { "ReportInstances", &raftoral__instance_report__descriptor, &raftoral__message_response__descriptor },
   { "Forward", &raftoral__forwarded_call__descriptor, &raftoral__forwarded_answer__descriptor },
@@ -11510,11 +12344,12 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
   1,        /* Discover */
-  6,        /* Forward */
-  4,        /* Handshake */
+  7,        /* Forward */
+  5,        /* Handshake */
+  4,        /* OfferImage */
   3,        /* ReadImage */
-  5,        /* ReportInstances */
-  7,        /* RunNexusTask */
+  6,        /* ReportInstances */
+  8,        /* RunNexusTask */
   0,        /* SendMessage */
   2         /* StreamMessages */
 };
@@ -11525,7 +12360,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  8,
+  9,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -11561,13 +12396,21 @@ void raftoral__raft_service__read_image(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__offer_image(ProtobufCService *service,
+                                         const Raftoral__OfferImageRequest *input,
+                                         Raftoral__OfferImageResponse_Closure closure,
+                                         void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__handshake(ProtobufCService *service,
                                        const Raftoral__HandshakeRequest *input,
                                        Raftoral__HandshakeResponse_Closure closure,
                                        void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__report_instances(ProtobufCService *service,
                                               const Raftoral__InstanceReport *input,
@@ -11575,7 +12418,7 @@ void raftoral__raft_service__report_instances(ProtobufCService *service,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__forward(ProtobufCService *service,
                                      const Raftoral__ForwardedCall *input,
@@ -11583,7 +12426,7 @@ void raftoral__raft_service__forward(ProtobufCService *service,
                                      void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
@@ -11591,7 +12434,7 @@ void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)
@@ -11816,7 +12659,7 @@ void raftoral__variable_service__init (Raftoral__VariableService_Service *servic
                                      &raftoral__variable_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[9] =
+static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[11] =
 {
   { "Join", &raftoral__join_request__descriptor, &raftoral__join_response__descriptor },
   { "Status", &raftoral__cluster_status_request__descriptor, &raftoral__cluster_status_response__descriptor },
@@ -11827,11 +12670,15 @@ static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descrip
   { "ReadBackup", &raftoral__read_backup_request__descriptor, &raftoral__read_backup_response__descriptor },
   { "EndBackup", &raftoral__end_backup_request__descriptor, &raftoral__end_backup_response__descriptor },
   { "Upgrade", &raftoral__upgrade_request__descriptor, &raftoral__upgrade_response__descriptor },
+  { "BeginVerify", &raftoral__begin_verify_request__descriptor, &raftoral__begin_verify_response__descriptor },
+  { "GetChecksums", &raftoral__get_checksums_request__descriptor, &raftoral__get_checksums_response__descriptor },
 };
 const unsigned raftoral__cluster_service__method_indices_by_name[] = {
   4,        /* BeginBackup */
+  9,        /* BeginVerify */
   7,        /* EndBackup */
   5,        /* GetBackupProgress */
+  10,        /* GetChecksums */
   0,        /* Join */
   6,        /* ReadBackup */
   2,        /* Remove */
@@ -11846,7 +12693,7 @@ const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
   "ClusterService",
   "Raftoral__ClusterService",
   "raftoral",
-  9,
+  11,
   raftoral__cluster_service__method_descriptors,
   raftoral__cluster_service__method_indices_by_name
 };
@@ -11921,6 +12768,22 @@ void raftoral__cluster_service__upgrade(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
   service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__cluster_service__begin_verify(ProtobufCService *service,
+                                             const Raftoral__BeginVerifyRequest *input,
+                                             Raftoral__BeginVerifyResponse_Closure closure,
+                                             void *closure_data)
+{
+  assert(service->descriptor == &raftoral__cluster_service__descriptor);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__cluster_service__get_checksums(ProtobufCService *service,
+                                              const Raftoral__GetChecksumsRequest *input,
+                                              Raftoral__GetChecksumsResponse_Closure closure,
+                                              void *closure_data)
+{
+  assert(service->descriptor == &raftoral__cluster_service__descriptor);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
                                       Raftoral__ClusterService_ServiceDestroy destroy)

@@ -493,6 +493,85 @@ extension ReadImageRequest: ProtobufMessage {
     }
 }
 
+/// Asks a member for an image of its state store.
+public struct OfferImageRequest: WireMessage {
+    public var clusterID: String
+    public var groupID: GroupID
+    /// Who asks.
+    public var fromNodeID: NodeID
+    /// The image has at least the entries up to here.
+    public var lowestIndex: LogIndex
+
+    public init(clusterID: String = "", groupID: GroupID = 0, fromNodeID: NodeID = 0, lowestIndex: LogIndex = 0) {
+        self.clusterID = clusterID
+        self.groupID = groupID
+        self.fromNodeID = fromNodeID
+        self.lowestIndex = lowestIndex
+    }
+}
+
+extension OfferImageRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__OfferImageRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__offer_image_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.OfferImageRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__offer_image_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.OfferImageRequest.cluster_id"),
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.OfferImageRequest.group_id"),
+            fromNodeID: try FieldReader.identifier(raw.pointee.from_node_id, "raftoral.OfferImageRequest.from_node_id"),
+            lowestIndex: try FieldReader.identifier(raw.pointee.lowest_index, "raftoral.OfferImageRequest.lowest_index"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.lowestIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.lowestIndex.rawValue)) }
+        if self.fromNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.fromNodeID.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+        if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
+    }
+}
+
+/// Names an image for ReadImage.
+public struct OfferImageResponse: WireMessage {
+    /// An encoded PeerMessage with a snapshot; empty: the image is being made, ask again.
+    public var raftMessage: [UInt8]
+
+    public init(raftMessage: [UInt8] = []) {
+        self.raftMessage = raftMessage
+    }
+}
+
+extension OfferImageResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__OfferImageResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__offer_image_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.OfferImageResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__offer_image_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            raftMessage: FieldReader.bytes(raw.pointee.raft_message))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.raftMessage.isEmpty { writer.bytes(1, self.raftMessage) }
+    }
+}
+
 /// A piece of an image.
 public struct ReadImageResponse: WireMessage {
     /// Empty at the end of the image.
@@ -546,7 +625,7 @@ public struct RaftEnvelope: WireMessage {
     public var fromNodeID: NodeID
     /// When set: refused unless it is the receiver.
     public var toNodeID: NodeID
-    /// The sender's disk: 0 in order, 1 slow, 2 full, 3 those of a majority are full; others mean that it should not lead.
+    /// The sender's disk: 0 in order, 1 slow, 2 full, 3 those of a majority are full, 4 a state store is damaged; others mean that it should not lead.
     public var disk: UInt32
     /// With heartbeats of group 1 and their answers: the cluster's time as the sender knows it; negative: it does not, and this is its time of day.
     public var clockMilliseconds: Int64
@@ -3247,6 +3326,243 @@ extension DeleteResponse: ProtobufMessage {
     }
 }
 
+/// Names a part of the state.
+public struct BeginVerifyRequest: WireMessage {
+    /// The first runs that began after this entry; with 0, also the state beside the runs.
+    public var afterIndex: LogIndex
+
+    public init(afterIndex: LogIndex = 0) {
+        self.afterIndex = afterIndex
+    }
+}
+
+extension BeginVerifyRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__BeginVerifyRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__begin_verify_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.BeginVerifyRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__begin_verify_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            afterIndex: try FieldReader.identifier(raw.pointee.after_index, "raftoral.BeginVerifyRequest.after_index"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.afterIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.afterIndex.rawValue)) }
+    }
+}
+
+/// The entry is committed.
+public struct BeginVerifyResponse: WireMessage {
+    public var verifyID: UInt64
+
+    public init(verifyID: UInt64 = 0) {
+        self.verifyID = verifyID
+    }
+}
+
+extension BeginVerifyResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__BeginVerifyResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__begin_verify_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.BeginVerifyResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__begin_verify_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            verifyID: raw.pointee.verify_id)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.verifyID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.verifyID)) }
+    }
+}
+
+/// Asks a node for what it has computed.
+public struct GetChecksumsRequest: WireMessage {
+    public var verifyID: UInt64
+
+    public init(verifyID: UInt64 = 0) {
+        self.verifyID = verifyID
+    }
+}
+
+extension GetChecksumsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__GetChecksumsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_checksums_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetChecksumsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_checksums_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            verifyID: raw.pointee.verify_id)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.verifyID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.verifyID)) }
+    }
+}
+
+/// A part of the state of one replica.
+public struct GetChecksumsResponse: WireMessage {
+    /// Of the state; 0: the node has no checksums for this id, or not yet.
+    public var appliedIndex: LogIndex
+    public var runs: [RunChecksum]
+    public var tables: [TableChecksum]
+    /// The part ends with the run that this entry began; 0: no run follows.
+    public var lastIndex: LogIndex
+    /// Who answers.
+    public var nodeID: NodeID
+
+    public init(appliedIndex: LogIndex = 0, runs: [RunChecksum] = [], tables: [TableChecksum] = [], lastIndex: LogIndex = 0, nodeID: NodeID = 0) {
+        self.appliedIndex = appliedIndex
+        self.runs = runs
+        self.tables = tables
+        self.lastIndex = lastIndex
+        self.nodeID = nodeID
+    }
+}
+
+extension GetChecksumsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__GetChecksumsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_checksums_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetChecksumsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_checksums_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            appliedIndex: try FieldReader.identifier(raw.pointee.applied_index, "raftoral.GetChecksumsResponse.applied_index"),
+            runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetChecksumsResponse.runs") },
+            tables: try FieldReader.list(raw.pointee.n_tables, raw.pointee.tables) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetChecksumsResponse.tables") },
+            lastIndex: try FieldReader.identifier(raw.pointee.last_index, "raftoral.GetChecksumsResponse.last_index"),
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.GetChecksumsResponse.node_id"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.nodeID.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        if self.lastIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.lastIndex.rawValue)) }
+        for element in self.tables.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.appliedIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
+    }
+}
+
+/// A run as one replica has it.
+public struct RunChecksum: WireMessage {
+    /// The entry that began it.
+    public var index: LogIndex
+    public var namespaceName: String
+    public var workflowID: String
+    public var uuid: String
+    public var state: UInt32
+    public var history: UInt32
+
+    public init(index: LogIndex = 0, namespaceName: String = "", workflowID: String = "", uuid: String = "", state: UInt32 = 0, history: UInt32 = 0) {
+        self.index = index
+        self.namespaceName = namespaceName
+        self.workflowID = workflowID
+        self.uuid = uuid
+        self.state = state
+        self.history = history
+    }
+}
+
+extension RunChecksum: ProtobufMessage {
+    public typealias Raw = Raftoral__RunChecksum
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__run_checksum__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RunChecksum" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__run_checksum__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            index: try FieldReader.identifier(raw.pointee.index, "raftoral.RunChecksum.index"),
+            namespaceName: try FieldReader.text(raw.pointee.namespace_name, "raftoral.RunChecksum.namespace_name"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.RunChecksum.workflow_id"),
+            uuid: try FieldReader.text(raw.pointee.uuid, "raftoral.RunChecksum.uuid"),
+            state: raw.pointee.state,
+            history: raw.pointee.history)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.history != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.history)) }
+        if self.state != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.state)) }
+        if !self.uuid.isEmpty { writer.text(4, self.uuid) }
+        if !self.workflowID.isEmpty { writer.text(3, self.workflowID) }
+        if !self.namespaceName.isEmpty { writer.text(2, self.namespaceName) }
+        if self.index.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.index.rawValue)) }
+    }
+}
+
+/// A table as one replica has it.
+public struct TableChecksum: WireMessage {
+    public var name: String
+    public var checksum: UInt64
+
+    public init(name: String = "", checksum: UInt64 = 0) {
+        self.name = name
+        self.checksum = checksum
+    }
+}
+
+extension TableChecksum: ProtobufMessage {
+    public typealias Raw = Raftoral__TableChecksum
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__table_checksum__init(raw) }
+    public static var protobufName: StaticString { "raftoral.TableChecksum" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__table_checksum__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            name: try FieldReader.text(raw.pointee.name, "raftoral.TableChecksum.name"),
+            checksum: raw.pointee.checksum)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.checksum != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.checksum)) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
+    }
+}
+
 /// Asks for one more step of the upgrade.
 public struct UpgradeRequest: WireMessage {
     public init() {
@@ -4071,6 +4387,7 @@ public enum RaftServicePath {
     public static let discover = "/raftoral.RaftService/Discover"
     public static let streamMessages = "/raftoral.RaftService/StreamMessages"
     public static let readImage = "/raftoral.RaftService/ReadImage"
+    public static let offerImage = "/raftoral.RaftService/OfferImage"
     public static let handshake = "/raftoral.RaftService/Handshake"
     public static let reportInstances = "/raftoral.RaftService/ReportInstances"
     public static let forward = "/raftoral.RaftService/Forward"
@@ -4090,6 +4407,11 @@ extension DiscoveryRequest: MethodRequest {
 extension ReadImageRequest: MethodRequest {
     package typealias Answer = ReadImageResponse
     package static var methodPath: String { RaftServicePath.readImage }
+}
+
+extension OfferImageRequest: MethodRequest {
+    package typealias Answer = OfferImageResponse
+    package static var methodPath: String { RaftServicePath.offerImage }
 }
 
 extension HandshakeRequest: MethodRequest {
@@ -4246,6 +4568,8 @@ public enum ClusterServicePath {
     public static let readBackup = "/raftoral.ClusterService/ReadBackup"
     public static let endBackup = "/raftoral.ClusterService/EndBackup"
     public static let upgrade = "/raftoral.ClusterService/Upgrade"
+    public static let beginVerify = "/raftoral.ClusterService/BeginVerify"
+    public static let getChecksums = "/raftoral.ClusterService/GetChecksums"
 }
 
 extension JoinRequest: MethodRequest {
@@ -4291,4 +4615,14 @@ extension EndBackupRequest: MethodRequest {
 extension UpgradeRequest: MethodRequest {
     package typealias Answer = UpgradeResponse
     package static var methodPath: String { ClusterServicePath.upgrade }
+}
+
+extension BeginVerifyRequest: MethodRequest {
+    package typealias Answer = BeginVerifyResponse
+    package static var methodPath: String { ClusterServicePath.beginVerify }
+}
+
+extension GetChecksumsRequest: MethodRequest {
+    package typealias Answer = GetChecksumsResponse
+    package static var methodPath: String { ClusterServicePath.getChecksums }
 }

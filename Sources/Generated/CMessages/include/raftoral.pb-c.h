@@ -25,6 +25,8 @@ typedef struct Raftoral__HandshakeRequest Raftoral__HandshakeRequest;
 typedef struct Raftoral__HandshakeResponse Raftoral__HandshakeResponse;
 typedef struct Raftoral__InstanceReport Raftoral__InstanceReport;
 typedef struct Raftoral__ReadImageRequest Raftoral__ReadImageRequest;
+typedef struct Raftoral__OfferImageRequest Raftoral__OfferImageRequest;
+typedef struct Raftoral__OfferImageResponse Raftoral__OfferImageResponse;
 typedef struct Raftoral__ReadImageResponse Raftoral__ReadImageResponse;
 typedef struct Raftoral__RaftMessage Raftoral__RaftMessage;
 typedef struct Raftoral__MessageResponse Raftoral__MessageResponse;
@@ -89,6 +91,12 @@ typedef struct Raftoral__CompareAndSwapRequest Raftoral__CompareAndSwapRequest;
 typedef struct Raftoral__CompareAndSwapResponse Raftoral__CompareAndSwapResponse;
 typedef struct Raftoral__DeleteRequest Raftoral__DeleteRequest;
 typedef struct Raftoral__DeleteResponse Raftoral__DeleteResponse;
+typedef struct Raftoral__BeginVerifyRequest Raftoral__BeginVerifyRequest;
+typedef struct Raftoral__BeginVerifyResponse Raftoral__BeginVerifyResponse;
+typedef struct Raftoral__GetChecksumsRequest Raftoral__GetChecksumsRequest;
+typedef struct Raftoral__GetChecksumsResponse Raftoral__GetChecksumsResponse;
+typedef struct Raftoral__RunChecksum Raftoral__RunChecksum;
+typedef struct Raftoral__TableChecksum Raftoral__TableChecksum;
 typedef struct Raftoral__UpgradeRequest Raftoral__UpgradeRequest;
 typedef struct Raftoral__UpgradeResponse Raftoral__UpgradeResponse;
 typedef struct Raftoral__JoinRequest Raftoral__JoinRequest;
@@ -368,6 +376,44 @@ struct  Raftoral__ReadImageRequest
 
 
 /*
+ * Asks a member for an image of its state store.
+ */
+struct  Raftoral__OfferImageRequest
+{
+  ProtobufCMessage base;
+  char *cluster_id;
+  uint64_t group_id;
+  /*
+   * who asks
+   */
+  uint64_t from_node_id;
+  /*
+   * the image has at least the entries up to here
+   */
+  uint64_t lowest_index;
+};
+#define RAFTORAL__OFFER_IMAGE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__offer_image_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0 }
+
+
+/*
+ * Names an image for ReadImage.
+ */
+struct  Raftoral__OfferImageResponse
+{
+  ProtobufCMessage base;
+  /*
+   * an encoded PeerMessage with a snapshot; empty: the image is being made, ask again
+   */
+  ProtobufCBinaryData raft_message;
+};
+#define RAFTORAL__OFFER_IMAGE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__offer_image_response__descriptor) \
+    , {0,NULL} }
+
+
+/*
  * A piece of an image.
  */
 struct  Raftoral__ReadImageResponse
@@ -419,7 +465,7 @@ struct  Raftoral__RaftMessage
    */
   uint64_t to_node_id;
   /*
-   * the sender's disk: 0 in order, 1 slow, 2 full, 3 those of a majority are full; others mean that it should not lead
+   * the sender's disk: 0 in order, 1 slow, 2 full, 3 those of a majority are full, 4 a state store is damaged; others mean that it should not lead
    */
   uint32_t disk;
   /*
@@ -1801,6 +1847,111 @@ struct  Raftoral__DeleteResponse
 
 
 /*
+ * Names a part of the state.
+ */
+struct  Raftoral__BeginVerifyRequest
+{
+  ProtobufCMessage base;
+  /*
+   * the first runs that began after this entry; with 0, also the state beside the runs
+   */
+  uint64_t after_index;
+};
+#define RAFTORAL__BEGIN_VERIFY_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__begin_verify_request__descriptor) \
+    , 0 }
+
+
+/*
+ * The entry is committed.
+ */
+struct  Raftoral__BeginVerifyResponse
+{
+  ProtobufCMessage base;
+  uint64_t verify_id;
+};
+#define RAFTORAL__BEGIN_VERIFY_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__begin_verify_response__descriptor) \
+    , 0 }
+
+
+/*
+ * Asks a node for what it has computed.
+ */
+struct  Raftoral__GetChecksumsRequest
+{
+  ProtobufCMessage base;
+  uint64_t verify_id;
+};
+#define RAFTORAL__GET_CHECKSUMS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_checksums_request__descriptor) \
+    , 0 }
+
+
+/*
+ * A part of the state of one replica.
+ */
+struct  Raftoral__GetChecksumsResponse
+{
+  ProtobufCMessage base;
+  /*
+   * of the state; 0: the node has no checksums for this id, or not yet
+   */
+  uint64_t applied_index;
+  size_t n_runs;
+  Raftoral__RunChecksum **runs;
+  size_t n_tables;
+  Raftoral__TableChecksum **tables;
+  /*
+   * the part ends with the run that this entry began; 0: no run follows
+   */
+  uint64_t last_index;
+  /*
+   * who answers
+   */
+  uint64_t node_id;
+};
+#define RAFTORAL__GET_CHECKSUMS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_checksums_response__descriptor) \
+    , 0, 0,NULL, 0,NULL, 0, 0 }
+
+
+/*
+ * A run as one replica has it.
+ */
+struct  Raftoral__RunChecksum
+{
+  ProtobufCMessage base;
+  /*
+   * the entry that began it
+   */
+  uint64_t index;
+  char *namespace_name;
+  char *workflow_id;
+  char *uuid;
+  uint32_t state;
+  uint32_t history;
+};
+#define RAFTORAL__RUN_CHECKSUM__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_checksum__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * A table as one replica has it.
+ */
+struct  Raftoral__TableChecksum
+{
+  ProtobufCMessage base;
+  char *name;
+  uint64_t checksum;
+};
+#define RAFTORAL__TABLE_CHECKSUM__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__table_checksum__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
  * Asks for one more step of the upgrade.
  */
 struct  Raftoral__UpgradeRequest
@@ -2363,6 +2514,44 @@ Raftoral__ReadImageRequest *
                       const uint8_t       *data);
 void   raftoral__read_image_request__free_unpacked
                      (Raftoral__ReadImageRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__OfferImageRequest methods */
+void   raftoral__offer_image_request__init
+                     (Raftoral__OfferImageRequest         *message);
+size_t raftoral__offer_image_request__get_packed_size
+                     (const Raftoral__OfferImageRequest   *message);
+size_t raftoral__offer_image_request__pack
+                     (const Raftoral__OfferImageRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__offer_image_request__pack_to_buffer
+                     (const Raftoral__OfferImageRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__OfferImageRequest *
+       raftoral__offer_image_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__offer_image_request__free_unpacked
+                     (Raftoral__OfferImageRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__OfferImageResponse methods */
+void   raftoral__offer_image_response__init
+                     (Raftoral__OfferImageResponse         *message);
+size_t raftoral__offer_image_response__get_packed_size
+                     (const Raftoral__OfferImageResponse   *message);
+size_t raftoral__offer_image_response__pack
+                     (const Raftoral__OfferImageResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__offer_image_response__pack_to_buffer
+                     (const Raftoral__OfferImageResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__OfferImageResponse *
+       raftoral__offer_image_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__offer_image_response__free_unpacked
+                     (Raftoral__OfferImageResponse *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__ReadImageResponse methods */
 void   raftoral__read_image_response__init
@@ -3516,6 +3705,120 @@ Raftoral__DeleteResponse *
 void   raftoral__delete_response__free_unpacked
                      (Raftoral__DeleteResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__BeginVerifyRequest methods */
+void   raftoral__begin_verify_request__init
+                     (Raftoral__BeginVerifyRequest         *message);
+size_t raftoral__begin_verify_request__get_packed_size
+                     (const Raftoral__BeginVerifyRequest   *message);
+size_t raftoral__begin_verify_request__pack
+                     (const Raftoral__BeginVerifyRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__begin_verify_request__pack_to_buffer
+                     (const Raftoral__BeginVerifyRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__BeginVerifyRequest *
+       raftoral__begin_verify_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__begin_verify_request__free_unpacked
+                     (Raftoral__BeginVerifyRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__BeginVerifyResponse methods */
+void   raftoral__begin_verify_response__init
+                     (Raftoral__BeginVerifyResponse         *message);
+size_t raftoral__begin_verify_response__get_packed_size
+                     (const Raftoral__BeginVerifyResponse   *message);
+size_t raftoral__begin_verify_response__pack
+                     (const Raftoral__BeginVerifyResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__begin_verify_response__pack_to_buffer
+                     (const Raftoral__BeginVerifyResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__BeginVerifyResponse *
+       raftoral__begin_verify_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__begin_verify_response__free_unpacked
+                     (Raftoral__BeginVerifyResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GetChecksumsRequest methods */
+void   raftoral__get_checksums_request__init
+                     (Raftoral__GetChecksumsRequest         *message);
+size_t raftoral__get_checksums_request__get_packed_size
+                     (const Raftoral__GetChecksumsRequest   *message);
+size_t raftoral__get_checksums_request__pack
+                     (const Raftoral__GetChecksumsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__get_checksums_request__pack_to_buffer
+                     (const Raftoral__GetChecksumsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetChecksumsRequest *
+       raftoral__get_checksums_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_checksums_request__free_unpacked
+                     (Raftoral__GetChecksumsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GetChecksumsResponse methods */
+void   raftoral__get_checksums_response__init
+                     (Raftoral__GetChecksumsResponse         *message);
+size_t raftoral__get_checksums_response__get_packed_size
+                     (const Raftoral__GetChecksumsResponse   *message);
+size_t raftoral__get_checksums_response__pack
+                     (const Raftoral__GetChecksumsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__get_checksums_response__pack_to_buffer
+                     (const Raftoral__GetChecksumsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetChecksumsResponse *
+       raftoral__get_checksums_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_checksums_response__free_unpacked
+                     (Raftoral__GetChecksumsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RunChecksum methods */
+void   raftoral__run_checksum__init
+                     (Raftoral__RunChecksum         *message);
+size_t raftoral__run_checksum__get_packed_size
+                     (const Raftoral__RunChecksum   *message);
+size_t raftoral__run_checksum__pack
+                     (const Raftoral__RunChecksum   *message,
+                      uint8_t             *out);
+size_t raftoral__run_checksum__pack_to_buffer
+                     (const Raftoral__RunChecksum   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RunChecksum *
+       raftoral__run_checksum__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__run_checksum__free_unpacked
+                     (Raftoral__RunChecksum *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__TableChecksum methods */
+void   raftoral__table_checksum__init
+                     (Raftoral__TableChecksum         *message);
+size_t raftoral__table_checksum__get_packed_size
+                     (const Raftoral__TableChecksum   *message);
+size_t raftoral__table_checksum__pack
+                     (const Raftoral__TableChecksum   *message,
+                      uint8_t             *out);
+size_t raftoral__table_checksum__pack_to_buffer
+                     (const Raftoral__TableChecksum   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__TableChecksum *
+       raftoral__table_checksum__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__table_checksum__free_unpacked
+                     (Raftoral__TableChecksum *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__UpgradeRequest methods */
 void   raftoral__upgrade_request__init
                      (Raftoral__UpgradeRequest         *message);
@@ -3947,6 +4250,12 @@ typedef void (*Raftoral__InstanceReport_Closure)
 typedef void (*Raftoral__ReadImageRequest_Closure)
                  (const Raftoral__ReadImageRequest *message,
                   void *closure_data);
+typedef void (*Raftoral__OfferImageRequest_Closure)
+                 (const Raftoral__OfferImageRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__OfferImageResponse_Closure)
+                 (const Raftoral__OfferImageResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__ReadImageResponse_Closure)
                  (const Raftoral__ReadImageResponse *message,
                   void *closure_data);
@@ -4139,6 +4448,24 @@ typedef void (*Raftoral__DeleteRequest_Closure)
 typedef void (*Raftoral__DeleteResponse_Closure)
                  (const Raftoral__DeleteResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__BeginVerifyRequest_Closure)
+                 (const Raftoral__BeginVerifyRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__BeginVerifyResponse_Closure)
+                 (const Raftoral__BeginVerifyResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetChecksumsRequest_Closure)
+                 (const Raftoral__GetChecksumsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetChecksumsResponse_Closure)
+                 (const Raftoral__GetChecksumsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__RunChecksum_Closure)
+                 (const Raftoral__RunChecksum *message,
+                  void *closure_data);
+typedef void (*Raftoral__TableChecksum_Closure)
+                 (const Raftoral__TableChecksum *message,
+                  void *closure_data);
 typedef void (*Raftoral__UpgradeRequest_Closure)
                  (const Raftoral__UpgradeRequest *message,
                   void *closure_data);
@@ -4225,6 +4552,10 @@ struct Raftoral__RaftService_Service
                      const Raftoral__ReadImageRequest *input,
                      Raftoral__ReadImageResponse_Closure closure,
                      void *closure_data);
+  void (*offer_image)(Raftoral__RaftService_Service *service,
+                      const Raftoral__OfferImageRequest *input,
+                      Raftoral__OfferImageResponse_Closure closure,
+                      void *closure_data);
   void (*handshake)(Raftoral__RaftService_Service *service,
                     const Raftoral__HandshakeRequest *input,
                     Raftoral__HandshakeResponse_Closure closure,
@@ -4253,6 +4584,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## discover,\
       function_prefix__ ## stream_messages,\
       function_prefix__ ## read_image,\
+      function_prefix__ ## offer_image,\
       function_prefix__ ## handshake,\
       function_prefix__ ## report_instances,\
       function_prefix__ ## forward,\
@@ -4273,6 +4605,10 @@ void raftoral__raft_service__read_image(ProtobufCService *service,
                                         const Raftoral__ReadImageRequest *input,
                                         Raftoral__ReadImageResponse_Closure closure,
                                         void *closure_data);
+void raftoral__raft_service__offer_image(ProtobufCService *service,
+                                         const Raftoral__OfferImageRequest *input,
+                                         Raftoral__OfferImageResponse_Closure closure,
+                                         void *closure_data);
 void raftoral__raft_service__handshake(ProtobufCService *service,
                                        const Raftoral__HandshakeRequest *input,
                                        Raftoral__HandshakeResponse_Closure closure,
@@ -4506,6 +4842,14 @@ struct Raftoral__ClusterService_Service
                   const Raftoral__UpgradeRequest *input,
                   Raftoral__UpgradeResponse_Closure closure,
                   void *closure_data);
+  void (*begin_verify)(Raftoral__ClusterService_Service *service,
+                       const Raftoral__BeginVerifyRequest *input,
+                       Raftoral__BeginVerifyResponse_Closure closure,
+                       void *closure_data);
+  void (*get_checksums)(Raftoral__ClusterService_Service *service,
+                        const Raftoral__GetChecksumsRequest *input,
+                        Raftoral__GetChecksumsResponse_Closure closure,
+                        void *closure_data);
 };
 typedef void (*Raftoral__ClusterService_ServiceDestroy)(Raftoral__ClusterService_Service *);
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
@@ -4522,7 +4866,9 @@ void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
       function_prefix__ ## get_backup_progress,\
       function_prefix__ ## read_backup,\
       function_prefix__ ## end_backup,\
-      function_prefix__ ## upgrade  }
+      function_prefix__ ## upgrade,\
+      function_prefix__ ## begin_verify,\
+      function_prefix__ ## get_checksums  }
 void raftoral__cluster_service__join(ProtobufCService *service,
                                      const Raftoral__JoinRequest *input,
                                      Raftoral__JoinResponse_Closure closure,
@@ -4559,6 +4905,14 @@ void raftoral__cluster_service__upgrade(ProtobufCService *service,
                                         const Raftoral__UpgradeRequest *input,
                                         Raftoral__UpgradeResponse_Closure closure,
                                         void *closure_data);
+void raftoral__cluster_service__begin_verify(ProtobufCService *service,
+                                             const Raftoral__BeginVerifyRequest *input,
+                                             Raftoral__BeginVerifyResponse_Closure closure,
+                                             void *closure_data);
+void raftoral__cluster_service__get_checksums(ProtobufCService *service,
+                                              const Raftoral__GetChecksumsRequest *input,
+                                              Raftoral__GetChecksumsResponse_Closure closure,
+                                              void *closure_data);
 
 /* --- descriptors --- */
 
@@ -4580,6 +4934,8 @@ extern const ProtobufCMessageDescriptor raftoral__handshake_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__handshake_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__instance_report__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__read_image_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__offer_image_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__offer_image_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__read_image_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__raft_message__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__message_response__descriptor;
@@ -4644,6 +5000,12 @@ extern const ProtobufCMessageDescriptor raftoral__compare_and_swap_request__desc
 extern const ProtobufCMessageDescriptor raftoral__compare_and_swap_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__begin_verify_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__begin_verify_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_checksums_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_checksums_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__run_checksum__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__table_checksum__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__upgrade_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__upgrade_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__join_request__descriptor;

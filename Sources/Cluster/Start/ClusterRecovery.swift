@@ -111,12 +111,12 @@ public final class ClusterRecovery {
     ) throws(NodeError) {
         guard group.group != .membership else { return }
         let metadata = SnapshotMetadata(index: group.last.index, term: group.last.term, confState: group.configuration)
-        var batch = StateBatch(head: StateHead(metadata: metadata, digest: group.digest))
-        group.machine.fill(&batch)
+        let batch = group.machine.firstBatch(StateHead(metadata: metadata, digest: group.digest))
         runsLeftBehind = try onStorage { () throws(StorageError) in
             try StateStore.carryEvictedRows(
                 of: group.group, from: dataDirectory.statePath, to: next.statePath, batch, schema: schema, disk: disk,
-                limits: limits.state)
+                limits: limits.state
+            ) { group.machine.take(try group.machine.preparation($0)) }
         }
     }
 

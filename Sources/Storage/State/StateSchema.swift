@@ -14,6 +14,8 @@ package struct Tables: Sendable {
     /// Copies what can still be read of the rows that only the store has, from a damaged store into an empty one.
     package var salvage: @Sendable (_ from: StateDatabase, _ to: StateDatabase) throws(StorageError) -> Void = { _, _ in
     }
+    /// Corrects what refers to rows that `salvage` has left out. The store has all other rows by then.
+    package var reconcile: @Sendable (StateDatabase) throws(StorageError) -> Void = { _ in }
 
     package init(creation: String, removal: String) {
         self.creation = creation

@@ -15,11 +15,12 @@ extension StateStore {
     /// Makes a durable store in `next` out of the one in `directory`: `batch`, the newest changes, is written to it, and then
     /// only the rows stay that no machine has in memory. The store of a new cluster begins with that. The one in
     /// `directory` stays as it is, and nothing is left after an error. Blocks.
+    /// - Parameter reload: gets the corrected state if rows were left behind. `batch` has to hold the whole machine for that.
     /// - Returns: the damage for which rows were left behind; nil if none were.
     @discardableResult
     package static func carryEvictedRows(
         of group: GroupID, from directory: String, to next: String, _ batch: StateBatch, schema: StateSchema,
-        disk: any Disk, limits: StateLimits = StateLimits()
+        disk: any Disk, limits: StateLimits = StateLimits(), reload: (StoredState) throws -> Void = { _ in }
     ) throws(StorageError) -> StorageError? {
         let source = try openNewestAsItIs(group, directory, schema, disk, limits)
         defer { source?.database.close() }
@@ -39,6 +40,12 @@ extension StateStore {
                 for tables in schema.tables { try tables.salvage(source.database, rows.database) }
             }
             try rows.apply(batch, group: group)
+            if damage != nil {
+                for tables in schema.tables { try tables.reconcile(rows.database) }
+                do { try rows.load(group: group).map(reload) } catch {
+                    throw error as? StorageError ?? .damaged(file: path, offset: 0, reason: "\(error)")
+                }
+            }
             try rows.database.transaction { () throws(StorageError) in try rows.removeHead() }
             try rows.database.checkpoint()
             try onDisk { () throws(DiskError) in try disk.synchronizeDirectory(next) }
@@ -104,18 +111,41 @@ extension StateStore {
         // The log beside it is empty from here on: SQLite would take what is in it for a part of the new file.
         if database.isOpen { try database.checkpoint() }
         database.close()
-        for name in [StateDatabase.writeAheadSuffix, CheckpointMark.suffix, DamageNote.suffix].map({ path + $0 }) {
-            do throws(DiskError) { try disk.remove(name) } catch {
-                if error.kind != .notFound { throw StorageError(error) }
+        try replace(path, by: image, disk)
+    }
+
+    /// Gives a durable image the place of a store that cannot be opened. Blocks.
+    package static func replaceDamaged(
+        _ group: GroupID, in directory: String, by image: String, _ damage: StorageError, disk: any Disk
+    ) throws(StorageError) {
+        let path = path(of: group, in: directory)
+        // After a crash, the old file must not be used without its journal.
+        if case .damaged(_, let offset, let reason) = damage {
+            DamageNote(offset: offset, reason: reason).save(for: path, disk)
+        }
+        try replace(path, by: image, disk)
+        for name in try disk.names(in: directory) where IncomingImage(name: name)?.group == group {
+            try StateFiles.remove(filePath(directory, name), disk)
+        }
+    }
+
+    private static func replace(_ path: String, by image: String, _ disk: any Disk) throws(StorageError) {
+        func remove(_ suffix: String) throws(DiskError) -> Bool {
+            do throws(DiskError) { try disk.remove(path + suffix) } catch {
+                guard error.kind == .notFound else { throw error }
+                return false
             }
+            return true
         }
         try onDisk { () throws(DiskError) in
+            for suffix in [StateDatabase.writeAheadSuffix, CheckpointMark.suffix] { _ = try remove(suffix) }
             try disk.synchronizeDirectory(parentDirectory(of: path))
             do throws(DiskError) { try disk.rename(image, to: path) } catch {
                 // It has it already: an attempt before this one found no room after that.
                 if error.kind != .notFound { throw error }
             }
             try disk.synchronizeDirectory(parentDirectory(of: path))
+            if try remove(DamageNote.suffix) { try disk.synchronizeDirectory(parentDirectory(of: path)) }
         }
     }
 

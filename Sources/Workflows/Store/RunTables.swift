@@ -44,7 +44,11 @@ package enum RunTables {
 
     static func tables(indexes: [any RunIndex.Type]) -> Tables {
         var tables = Tables(creation: creation + WaitRows.creation + RecentEnds.creation, removal: "")
-        tables.salvage = { source, target throws(StorageError) in try salvage(source, into: target, indexes) }
+        tables.salvage = { source, target throws(StorageError) in
+            try RunSalvage(target: target, indexes: indexes).copy(from: source)
+        }
+        tables.reconcile = { target throws(StorageError) in try RunSalvage(target: target, indexes: indexes).reconcile()
+        }
         tables.describeInBackup = { database throws(StorageError) in try database.run(views) }
         tables.descriptionRemoval = "DROP VIEW IF EXISTS executions; DROP VIEW IF EXISTS execution_events;"
         return tables
@@ -74,32 +78,6 @@ package enum RunTables {
     private static var statusCases: String {
         (Int32(1)...8).map { "WHEN \($0) THEN '\(Temporal.WorkflowExecutionStatus(rawValue: $0).name)'" }.joined(
             separator: " ")
-    }
-
-    /// Copies each run that can be read whole. The table and two of its indexes each say which runs there are.
-    private static func salvage(_ source: StateDatabase, into target: StateDatabase, _ indexes: [any RunIndex.Type])
-        throws(StorageError)
-    {
-        var all = ChunkedSortedSet<UInt64>()
-        for list in ["NOT INDEXED", "INDEXED BY states_by_end", "INDEXED BY states_by_run_id"] {
-            do { try source.each("SELECT run FROM run_states \(list)", []) { _ = all.insert($0.number(0)) } } catch {
-                guard case .damaged = error else { throw error }
-            }
-        }
-        let reader = RunReader(source, group: .firstWorkflows)
-        while !all.isEmpty {
-            try target.transaction { () throws(StorageError) in
-                var writer = RunWriter(target, indexes: indexes)
-                for _ in 0..<1_000 {
-                    guard let index = all.first else { break }
-                    _ = all.remove(index)
-                    guard let (run, isRemembered) = try? reader.wholeRunToCopy(LogIndex(index)) else { continue }
-                    try writer.write(run.takeUnstored(isRemembered: isRemembered))
-                }
-                try writer.finish()
-            }
-            try target.checkpoint()
-        }
     }
 }
 

@@ -1,0 +1,130 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralStorage
+import RaftoralTemporalMessages
+
+/// Brings the runs of a damaged store into a new one, and corrects what refers to those that cannot be read.
+struct RunSalvage {
+    private static let runCountPerTransaction = 1_000
+
+    let target: StateDatabase
+    let indexes: [any RunIndex.Type]
+
+    /// Copies each run that can be read whole. The table and two of its indexes each say which runs there are.
+    func copy(from source: StateDatabase) throws(StorageError) {
+        var all = ChunkedSortedSet<UInt64>()
+        for list in ["NOT INDEXED", "INDEXED BY states_by_end", "INDEXED BY states_by_run_id"] {
+            try Self.eachReadable("SELECT run FROM run_states \(list)", in: source) { _ = all.insert($0.number(0)) }
+        }
+        let reader = RunReader(source, group: .firstWorkflows)
+        var lost: Set<UInt64> = []
+        while !all.isEmpty {
+            try write { writer throws(StorageError) in
+                for _ in 0..<Self.runCountPerTransaction {
+                    guard let index = all.first else { break }
+                    _ = all.remove(index)
+                    guard let (run, isRemembered) = try? reader.wholeRunToCopy(LogIndex(index)) else {
+                        lost.insert(index)
+                        continue
+                    }
+                    try writer.write(run.takeUnstored(isRemembered: isRemembered))
+                    if try source.number("SELECT superseded FROM run_states WHERE run = ?", .number(index)) == 1 {
+                        try target.execute("UPDATE run_states SET superseded = 1 WHERE run = ?", .number(index))
+                    }
+                }
+            }
+        }
+        try supersedePredecessors(of: lost, source)
+    }
+
+    /// As after a deletion, an earlier run must not become the newest of its workflow.
+    private func supersedePredecessors(of lost: Set<UInt64>, _ source: StateDatabase) throws(StorageError) {
+        var names: [[StateValue]] = []
+        let sql = "SELECT namespace, workflow_id, run FROM run_states INDEXED BY states_by_workflow"
+        try Self.eachReadable(sql, in: source) { row in
+            guard lost.contains(row.number(2)) else { return }
+            names.append([.integer(row.integer(0)), .text(row.text(1)), .integer(row.integer(2))])
+        }
+        try write { _ throws(StorageError) in
+            for name in names {
+                try target.execute(
+                    "UPDATE run_states SET superseded = 1 WHERE namespace = ? AND workflow_id = ? AND run < ? AND status != 1",
+                    name)
+            }
+        }
+    }
+
+    /// Counts the runs of each version again, and tells parents that their lost children have ended.
+    func reconcile() throws(StorageError) {
+        let hasVersions = try target.hasTable("version_counts")
+        if hasVersions { try target.run("DELETE FROM version_counts") }
+        let reader = RunReader(target, group: .firstWorkflows)
+        var running = try reader.indexes(where: "status = 1")[...]
+        while !running.isEmpty {
+            try write { writer throws(StorageError) in
+                for index in running.prefix(Self.runCountPerTransaction) {
+                    guard let run = try read(index, reader), let namespace = try namespace(of: run) else { continue }
+                    if hasVersions { try countVersion(of: run) }
+                    guard try reportLostChildren(of: run, in: namespace) else { continue }
+                    let sql = "SELECT remembered FROM run_states WHERE run = ?"
+                    let isRemembered = try target.number(sql, .number(index.rawValue)) == 1
+                    try writer.write(run.takeUnstored(isRemembered: isRemembered))
+                }
+            }
+            running = running.dropFirst(Self.runCountPerTransaction)
+        }
+    }
+
+    private func read(_ index: LogIndex, _ reader: RunReader) throws(StorageError) -> Execution? {
+        do { return try reader.run(index, byteCountMax: 0) } catch {
+            throw error as? StorageError ?? .damaged(file: target.path, offset: 0, reason: "\(error)")
+        }
+    }
+
+    /// Nil if it is deleted.
+    private func namespace(of run: Execution) throws(StorageError) -> String? {
+        if run.state.namespace == 0 { return defaultNamespace }
+        let sql = "SELECT name FROM namespaces WHERE number = ? AND record IS NOT NULL"
+        return try target.first(sql, [.integer(Int64(run.state.namespace))]) { $0.text(0) }
+    }
+
+    private func countVersion(of run: Execution) throws(StorageError) {
+        guard let use = run.storedVersionUse else { return }
+        try target.execute(
+            "INSERT INTO version_counts VALUES (?, ?, ?, 1) ON CONFLICT DO UPDATE SET count = count + 1",
+            .integer(Int64(run.state.namespace)), .text(use.version.text), .integer(use.isPinned ? 1 : 0))
+    }
+
+    /// A child is lost unless it runs, or has messages to deliver. A parent that has already got the end ignores a second one.
+    private func reportLostChildren(of run: Execution, in namespace: String) throws(StorageError) -> Bool {
+        var hasChanged = false
+        for child in run.state.children where !child.execution.runID.isEmpty {
+            let activeCount = try target.number(
+                """
+                SELECT count(*) FROM run_states INDEXED BY states_by_workflow
+                WHERE namespace = ? AND workflow_id = ? AND parent_id = ? AND (status = 1 OR due_ms IS NOT NULL)
+                """, .integer(Int64(run.state.namespace)), .text(child.execution.workflowID),
+                .text(run.state.request.workflowID))
+            guard activeCount == 0 else { continue }
+            run.reportLoss(of: child, in: namespace)
+            hasChanged = true
+        }
+        return hasChanged
+    }
+
+    private func write(_ body: (inout RunWriter) throws(StorageError) -> Void) throws(StorageError) {
+        try target.transaction { () throws(StorageError) in
+            var writer = RunWriter(target, indexes: indexes)
+            try body(&writer)
+            try writer.finish()
+        }
+        try target.checkpoint()
+    }
+
+    /// The rows up to the first damaged page.
+    private static func eachReadable(_ sql: String, in source: StateDatabase, _ body: (StateStatement) -> Void)
+        throws(StorageError)
+    {
+        do { try source.each(sql, [], body) } catch { guard case .damaged = error else { throw error } }
+    }
+}

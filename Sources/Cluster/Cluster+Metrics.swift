@@ -18,6 +18,15 @@ extension Cluster {
             "raftoral_peer_streams", "Streams of other nodes that are open here.", peers.inboundStreams.count)
         node.metrics.collect(into: &exposition)
         snapshotSender.collect(into: &exposition)
+        for repair in repairs {
+            let labels = [("group", "\(repair.group.id)")]
+            exposition.gauge(
+                "raftoral_store_damaged", "1: the state store has a damaged page.",
+                repair.group.damage != nil || repair.scrub.damage != nil, labels)
+            exposition.counter(
+                "raftoral_store_scrubs_total", "How often the scrub has reached the end of the state store.",
+                repair.scrub.passCount, labels)
+        }
         for group in groups { collect(group, into: &exposition) }
         for service in services { service.collect(into: &exposition) }
         server.collect(into: &exposition)

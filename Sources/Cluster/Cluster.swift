@@ -39,6 +39,7 @@ public final class Cluster {
     private let stores: GroupStores
     let catchUps: CatchUpSender
     private let snapshotReceiver: SnapshotReceiver
+    let repairs: [StoreRepair]
     private let backups: BackupServer
     let reconciler: MembershipReconciler
     private let watch: ClusterWatch
@@ -67,7 +68,9 @@ public final class Cluster {
         writes = WriteQueue(
             log: durableLog, clock: node.clock, metrics: node.metrics, byteCountMax: node.limits.log.batchByteCountMax,
             fullDiskRetry: .milliseconds(node.limits.node.fullDiskRetryMilliseconds))
-        disk = DiskMonitor(node: node, groups: groups, peers: peers, writes: writes, durableLog: durableLog)
+        disk = DiskMonitor(
+            node: node, groups: groups, peers: peers, writes: writes, durableLog: durableLog,
+            reserve: DiskReserve(node: node, group: groups[1], directory: opened.directory))
         time = ClusterTime(node: node, groups: groups, peers: peers)
         mailbox = Mailbox(node: node, groups: groups, peers: peers, disk: disk, time: time)
         stores = GroupStores(opened, disk: disk)
@@ -77,6 +80,11 @@ public final class Cluster {
         catchUps = CatchUpSender(node: node, groups: groups, durableLog: durableLog, peers: peers, mailbox: mailbox)
         snapshotSender = SnapshotSender(node: node, groups: groups, stores: stores, catchUps: catchUps)
         snapshotReceiver = SnapshotReceiver(node: node, groups: groups, stores: stores, peers: peers, mailbox: mailbox)
+        repairs = groups.compactMap { [peers, disk, snapshotReceiver] group in
+            opened.stores[group.id].map {
+                StoreRepair(group, store: $0, node: node, peers: peers, disk: disk, receiver: snapshotReceiver)
+            }
+        }
         backups = BackupServer(
             node: node, stores: stores, group: localGroup, membershipGroup: membershipGroup,
             membership: opened.membership)
@@ -124,6 +132,8 @@ public final class Cluster {
         writes.onWritten = { [weak self] in self?.didWrite($0) }
         writes.onFailed = { [node] in node.stop(because: .storage($0)) }
         writes.onTimed = { [weak disk] in disk?.recordWrite(took: $0) }
+        backups.onFailure = { [weak self] in _ = self?.beginRepair(for: $0) }
+        disk.reserve.measure()
         stores.neededIndex = { [weak snapshotSender] in snapshotSender?.oldestIndex(of: $0) }
         for group in groups {
             group.onSnapshotWanted = { [unowned snapshotSender] in snapshotSender.snapshot(of: $0) }
@@ -161,6 +171,8 @@ public final class Cluster {
         RaftService(node: node, admission: admission, mailbox: mailbox, snapshotBudget: budget, propose: onCommand)
             .register(on: router)
         router.serve { [snapshotSender] call, request in snapshotSender.read(request) { call.complete($0) } }
+        router.serve { [snapshotSender] call, request in call.complete(snapshotSender.offer(request)) }
+        stores.verifier.register(on: router, localGroup)
         operators.register(on: router)
         backups.register(on: router)
         health.register(on: router)
@@ -182,6 +194,7 @@ public final class Cluster {
             group.askForReads(now: now)
         }
         for group in groups { group.takeTurn(now: now) { carryOut($0, of: group) } }
+        if !disk.damagedGroups.isEmpty { replaceDamagedStores() }
         isStartingWrites = true
         writes.start()
         isStartingWrites = false
@@ -197,16 +210,29 @@ public final class Cluster {
         defer { mailbox.inbox.release(&messages) }
         for (group, message) in messages {
             guard let group = groups[group], hasCapacity(for: message, in: group) else { continue }
+            if message.kind == .propose,
+                disk.refusal(ofByteCount: message.entries.reduce(0) { $0 + $1.data.count }, in: group) != nil
+            {
+                stepIntoReserve(message, group)
+                continue
+            }
             if message.kind == .snapshot, snapshotReceiver.takesCareOf(message, group) { continue }
             group.step(message, milliseconds: time.stampMilliseconds(for: group))
         }
     }
 
+    private func stepIntoReserve(_ proposals: Message, _ group: RaftGroup) {
+        var message = proposals
+        message.entries.removeAll { !disk.mayUseReserve($0.data.dropFirst(ProposalEnvelope.byteCount), in: group) }
+        if !message.entries.isEmpty { group.step(message, milliseconds: time.stampMilliseconds(for: group)) }
+    }
+
     /// A message that finds no capacity is dropped; Raft sends it again.
     private func hasCapacity(for message: Message, in group: RaftGroup) -> Bool {
         switch message.kind {
-        case .propose: disk.fullDisk(of: group) == nil && !group.isAheadOfStore
-        case .append: !group.isAheadOfStore && !group.isBehindLog
+        case .propose: group.damage == nil && !group.isAheadOfStore
+        case .timeoutNow: group.damage == nil
+        case .append: (!group.isAheadOfStore || group.damage != nil) && !group.isBehindLog
         default: true
         }
     }
@@ -230,6 +256,7 @@ public final class Cluster {
     }
 
     private func send(_ message: Message, of group: RaftGroup) {
+        if message.kind == .preVote, repairs.contains(where: { $0.group === group && !$0.mayCampaign }) { return }
         let isSent = mailbox.send(message, of: group.id)
         guard message.kind == .snapshot, let snapshot = message.snapshot else { return }
         // Unless its failure is reported, a snapshot counts as in flight indefinitely.
@@ -255,15 +282,34 @@ public final class Cluster {
                 let incoming = group.incoming
                 for response in try group.written(item.message) { mailbox.send(response, of: group.id) }
                 guard item.message.snapshot != nil, let incoming else { continue }
-                if group === localGroup.raft { for service in services { service.didInstallSnapshot() } }
-                node.reconcileSoon()
-                stores.adopt(incoming, in: group)
+                didInstall(incoming, in: group)
             } catch {
                 return stop(because: error)
             }
         }
         // Within a turn, the rest of that turn does what follows.
         if !isStartingWrites { node.requestTurn() }
+    }
+
+    private func didInstall(_ state: IncomingState, in group: RaftGroup) {
+        // From here on, what the services read comes from the new file.
+        stores.adopt(state, in: group)
+        for repair in repairs where repair.group === group { repair.didInstall() }
+        if group === localGroup.raft { for service in services { service.didInstallSnapshot() } }
+        node.reconcileSoon()
+    }
+
+    private func beginRepair(for error: StorageError) -> Bool { repairs.contains { $0.takesCare(of: error) } }
+
+    private func replaceDamagedStores() {
+        // The services of a leader do not expect its state to be replaced, so it hands over first.
+        for group in groups where group.damage != nil && !group.isLeader {
+            guard let state = snapshotReceiver.takeReplacement(for: group) else { continue }
+            group.take(state)
+            group.observer?.installed(node: node.id, group: group.id, index: group.appliedIndex, digest: state.digest)
+            didInstall(state, in: group)
+            node.requestTurn()
+        }
     }
 
     // MARK: - Ticks
@@ -290,6 +336,7 @@ public final class Cluster {
         catchUps.tick()
         for group in groups { durableLog.retain(group.id, after: snapshotSender.oldestIndex(of: group.id)) }
         snapshotReceiver.tick()
+        for repair in repairs { repair.tick() }
         if now >= node.reconcileAt {
             node.reconcileAt = now + .milliseconds(node.limits.node.reconcileMilliseconds)
             reconcile(now: now)
@@ -324,6 +371,7 @@ public final class Cluster {
 
     private func stop(because error: NodeError) {
         guard node.phase != .stopped else { return }
+        if case .storage(let cause) = error, beginRepair(for: cause) { return }
         stopReason = error
         node.log(.error, "node stops", ["reason": "\(error)"])
         close()

@@ -56,6 +56,7 @@ final class Readiness {
     var isReady: Bool { reasons.isEmpty }
 
     private func reason(_ group: RaftGroup) -> String? {
+        if group.damage != nil { return group.damageReason }
         if group.leader == .none { return "group \(group.id) has no leader" }
         guard let state = states[group.id], state.isCaughtUp else { return "group \(group.id) has not caught up" }
         return state.heldUpTicks >= stalledTicks ? "group \(group.id) waits for its state store" : nil

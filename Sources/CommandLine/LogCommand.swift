@@ -31,7 +31,7 @@ struct LogCommand: ParsableCommand {
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract:
-                "Check all data that a node checks when it starts. If it is damaged, exit with 1 and name the file.")
+                "Check the log and every page of the state stores. If one is damaged, exit with 1 and name the file.")
         @OptionGroup var target: Target
 
         func run() throws {

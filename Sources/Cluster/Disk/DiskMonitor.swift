@@ -25,8 +25,19 @@ final class DiskMonitor {
     private var peerProblems: [NodeID: String] = [:]
     /// Files beside the log that found no space, by what they are.
     private var shortages: [String: DiskShortage] = [:]
+    let reserve: DiskReserve
+    /// Whose state stores are being replaced.
+    var damagedGroups: Set<GroupID> = []
+    /// Damage that no call has met, and that no peer can repair now.
+    private var latentDamage: [GroupID: String] = [:]
+    /// Of the peers that are replacing a store.
+    private(set) var damagedSince: [NodeID: Nanoseconds] = [:]
 
-    init(node: NodeContext, groups: [RaftGroup], peers: PeerTable, writes: WriteQueue, durableLog: DurableLog) {
+    init(
+        node: NodeContext, groups: [RaftGroup], peers: PeerTable, writes: WriteQueue, durableLog: DurableLog,
+        reserve: DiskReserve
+    ) {
+        self.reserve = reserve
         self.node = node
         self.groups = groups
         self.peers = peers
@@ -37,11 +48,23 @@ final class DiskMonitor {
     /// When the write that is in flight began.
     var writingSince: Nanoseconds? { writes.writingSince }
 
-    /// Nothing more is accepted until there is room again.
-    var isFull: Bool { writes.isWaitingForSpace || durableLog.isShortOfSpace || !shortages.isEmpty }
+    /// No new work is accepted until there is room again.
+    var isFull: Bool { reserve.isReached || isExhausted }
+
+    /// Even the reserve is gone.
+    private var isExhausted: Bool { writes.isWaitingForSpace || durableLog.isShortOfSpace || !shortages.isEmpty }
 
     /// Something beside the log, such as a state store, found no room, or has found some again (nil).
     func recordSpace(for user: String, _ shortage: DiskShortage?) { shortages[user] = shortage }
+
+    func recordLatentDamage(_ damage: StorageError?, of group: GroupID) {
+        guard latentDamage[group] != damage?.finding else { return }
+        latentDamage[group] = damage?.finding
+        guard let damage else { return }
+        node.log(.error, "a state store is damaged, and no other node can replace it", ["reason": "\(damage.finding)"])
+    }
+
+    private var name: String { "the disk of node \(node.id) with \(node.configuration.dataDirectory)" }
 
     /// The disk has no space for what is committed: this node falls behind, and no answer that waits for it comes.
     func isLeftBehind(in group: RaftGroup) -> Bool {
@@ -50,11 +73,11 @@ final class DiskMonitor {
 
     /// What is wrong with this node's disk, with the directory on it; nil when it is healthy.
     func problem(_ now: Nanoseconds) -> String? {
-        let name = "the disk of node \(node.id) with \(node.configuration.dataDirectory)"
         switch ownCondition(now) {
-        case .healthy: return nil
+        case .healthy:
+            return latentDamage.values.min().map { "\(name) has a state store that no other node can replace: \($0)" }
         case .slow: return "\(name) is slow"
-        case .damaged: return "\(name) has a damaged state store"
+        case .damaged: return "\(name) has a damaged state store: the node is fetching a new one"
         case .full, .fullMajority:
             let isLog = writes.isWaitingForSpace || durableLog.isShortOfSpace
             let shortage = isLog ? durableLog.shortage : shortages.min { $0.key < $1.key }?.value ?? .bytes
@@ -73,6 +96,7 @@ final class DiskMonitor {
     }
 
     func ownCondition(_ now: Nanoseconds) -> DiskCondition {
+        if !damagedGroups.isEmpty { return .damaged }
         if isFull { return .full }
         if isWriteStalled(now) { return .slow }
         if let last = lastSlowWrite, now < last + .milliseconds(node.limits.node.slowDiskMemoryMilliseconds) {
@@ -111,9 +135,10 @@ final class DiskMonitor {
         if condition == .healthy {
             guard peerConditions[peer] != nil else { return }
             peerConditions[peer] = nil
-            peerProblems[peer] = nil
+            (peerProblems[peer], damagedSince[peer]) = (nil, nil)
         } else if peers.isMember(peer) {
             peerConditions[peer] = condition
+            damagedSince[peer] = condition == .damaged ? damagedSince[peer] ?? node.clock.now : nil
             let text = problem.unicodeScalars.prefix(Self.problemLengthMax).filter { $0.value >= 32 }
             peerProblems[peer] = text.isEmpty ? nil : String(String.UnicodeScalarView(text))
         }
@@ -173,6 +198,19 @@ final class DiskMonitor {
         return .diskFull("\(problem), and writes resume automatically")
     }
 
+    /// As `fullDiskRefusal`, and also if commands of this size would take a part of the leader's reserve.
+    func refusal(ofByteCount byteCount: Int, in group: RaftGroup) -> CommandError? {
+        if let refusal = fullDiskRefusal(of: group) { return refusal }
+        guard group.isLeader, !reserve.hasSpace(for: byteCount) else { return nil }
+        let shortage = DiskShortage.bytes
+        return .diskFull("\(name) \(shortage.text): \(shortage.remedy), and writes resume automatically")
+    }
+
+    /// Whether a command is accepted in spite of a `refusal`. A follower leaves the last word to its leader.
+    func mayUseReserve(_ payload: ArraySlice<UInt8>, in group: RaftGroup) -> Bool {
+        !isExhausted && (VerifyMark(payload) != nil || group.machine.mayUseReserve(payload))
+    }
+
     /// Why a call has had no answer from the group for as long as it may take. Names the disk that holds it up, if one does.
     func unansweredReason(_ group: RaftGroup, _ now: Nanoseconds) -> String {
         if isLeftBehind(in: group) || isWriteStalled(now), let problem = self.problem(now) { return problem }
@@ -189,17 +227,21 @@ final class DiskMonitor {
     /// Called a few times a second.
     func watch(_ now: Nanoseconds) {
         for peer in peerConditions.keys where !peers.isMember(peer) {
-            (peerConditions[peer], peerProblems[peer]) = (nil, nil)
+            (peerConditions[peer], peerProblems[peer], damagedSince[peer]) = (nil, nil, nil)
         }
         let condition = ownCondition(now)
         if condition != reported { report(condition) }
         if now >= lookedForSpaceAt + .milliseconds(node.limits.node.fullDiskRetryMilliseconds) {
             lookedForSpaceAt = now
             durableLog.lookForSpace()
+            reserve.measure()
         }
         guard condition != .healthy else { return }
         for group in groups where group.isLeader {
-            guard let successor = group.successor(where: { isHealthy($0) }) else { continue }
+            var successor = group.successor { isHealthy($0) }
+            // A slow or full leader is better than one that applies nothing.
+            if successor == nil, group.damage != nil { successor = group.successor { damagedSince[$0] == nil } }
+            guard let successor else { continue }
             group.core.transferLeadership(to: successor)
             node.requestTurn()
         }

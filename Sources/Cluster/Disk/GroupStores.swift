@@ -11,7 +11,8 @@ final class GroupStores {
     private let stores: FlatMap<GroupID, GroupStore>
     private let groups: [RaftGroup]
     private let durableLog: DurableLog
-    private let disk: DiskMonitor
+    let disk: DiskMonitor
+    let verifier = StateVerifier()
 
     init(_ opened: OpenedNode, disk: DiskMonitor) {
         (node, directory, schema) = (opened.node, opened.directory, opened.schema)
@@ -29,7 +30,9 @@ final class GroupStores {
             store.onCheckpoint = { [weak self] result in
                 guard let self, node.phase != .stopped, let group = groups[group] else { return }
                 switch result {
-                case .success(let index): compactLog(of: group, upTo: index)
+                case .success(let index):
+                    disk.reserve.didCheckpoint(group)
+                    compactLog(of: group, upTo: index)
                 case .failure(let error): node.stop(because: .storage(error))
                 }
                 node.requestTurn()
@@ -44,6 +47,7 @@ final class GroupStores {
         guard let store = stores[id], let group = groups[id], node.phase != .stopped else {
             return completion(.failure(.closed))
         }
+        if let damage = group.damage { return completion(.failure(damage)) }
         store.whenWritten(upTo: group.appliedIndex) { completion($0.map { store }) }
         node.requestTurn()
     }
@@ -51,16 +55,46 @@ final class GroupStores {
     /// Brings the state stores up to date that are behind by more than their limits, or that hold the log up.
     func update() {
         for group in groups {
-            guard let store = stores[group.id], store.state == .idle else { continue }
-            let isHoldingLogUp = !store.needsCheckpoint && holdsLogUp(group)
-            guard group.wantsStoring || isHoldingLogUp || store.isAwaited else { continue }
-            store.write(group.takeBatch()) { [node] result in
-                guard node.phase != .stopped else { return }
-                if case .failure(let error) = result { return node.stop(because: .storage(error)) }
-                node.metrics.stateBatchCount += 1
-                group.machine.didStore()
+            guard let store = stores[group.id], group.damage == nil else { continue }
+            // The checkpoint may need as much space again.
+            let isJournalTooLarge =
+                store.needsCheckpoint && UInt64(store.journalByteCount) > disk.reserve.availableByteCount / 4
+            if store.isFrozen { store.thaw(all: isJournalTooLarge || hasWaitedTooLong(store)) }
+            // A comparison must not hold up the group until there is space.
+            if store.state == .full || isJournalTooLarge && store.state == .idle, group.takeMark() != nil {
                 node.requestTurn()
             }
+            guard store.state == .idle, !isJournalTooLarge else { continue }
+            let isHoldingLogUp = !store.needsCheckpoint && holdsLogUp(group)
+            if group.wantsStoring || isHoldingLogUp || store.isAwaited || group.mark != nil
+                || disk.reserve.wantsStoring(group)
+            {
+                write(group, to: store)
+            }
+        }
+    }
+
+    /// Without checkpoints the journal grows, and so does the log in memory.
+    private func hasWaitedTooLong(_ store: GroupStore) -> Bool {
+        store.journalByteCount >= node.limits.state.journalByteCountMax
+            || disk.reserve.journaledByteCount >= node.limits.node.unstoredByteCountMax
+    }
+
+    private func write(_ group: RaftGroup, to store: GroupStore) {
+        disk.reserve.willStore(group)
+        var batch = group.takeBatch()
+        var didVerify: (() -> Void)?
+        if let mark = group.takeMark() {
+            didVerify = verifier.extend(&batch, for: mark, of: group)
+            node.requestTurn()
+        }
+        store.write(batch) { [node] result in
+            guard node.phase != .stopped else { return }
+            if case .failure(let error) = result { return node.stop(because: .storage(error)) }
+            node.metrics.stateBatchCount += 1
+            group.machine.didStore()
+            didVerify?()
+            node.requestTurn()
         }
     }
 
@@ -69,7 +103,8 @@ final class GroupStores {
         let needed = neededIndex(group.id)
         durableLog.retain(group.id, after: needed)
         let end = group.didStore(
-            upTo: index, keepsEntries: !isHoldingLogUp && !disk.isFull, held: isHoldingLogUp ? nil : needed,
+            upTo: index, keepsEntries: !isHoldingLogUp && !disk.isFull && !disk.reserve.isNear,
+            held: isHoldingLogUp ? nil : needed,
             sealed: needed == nil ? nil : durableLog.lastSealedEntry(of: group.id))
         if let end { durableLog.compact(group.id, upTo: end) }
     }
@@ -86,6 +121,7 @@ final class GroupStores {
             switch result {
             case .success:
                 node.metrics.images.installed += 1
+                disk.reserve.didCheckpoint(group)
             case .failure(let error): node.stop(because: .storage(error))
             }
         }

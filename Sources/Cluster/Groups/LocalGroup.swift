@@ -31,7 +31,7 @@ final class LocalGroup: Group, RoutedGroup {
     var milliseconds: Int64 { time.stampMilliseconds(for: raft) }
     var appliedIndex: LogIndex { raft.appliedIndex }
     var protocolLevel: UInt32 { peers.membership.state.protocolLevel }
-    var takesCommands: Bool { disk.fullDisk(of: raft) == nil }
+    var takesCommands: Bool { raft.damage == nil && disk.fullDisk(of: raft) == nil }
     var diskProblem: String? { disk.problem(node.clock.now) }
     var proposalCount: Int { raft.proposals.count }
     var members: [NodeID] { peers.membership.state.members.map(\.nodeID) }
@@ -47,6 +47,7 @@ final class LocalGroup: Group, RoutedGroup {
         if member == node.id { return 0 }
         let now = node.clock.now
         let silence = now - max(peers.lastHeard[member] ?? 0, raft.leadingSince)
+        if let since = disk.damagedSince[member] { return max(silence, now - since) }
         return disk.isHealthy(member) ? silence : max(silence, raft.standstill(of: member, now))
     }
 
@@ -57,7 +58,7 @@ final class LocalGroup: Group, RoutedGroup {
         completion answer: @escaping CallerAnswer.Completion
     ) {
         let completion = timed(answer) { $0.proposalEnded(after: $1, succeeded: $2) }
-        if let error = obstacle(toProposing: payload.count, byteCountMax) { return completion(.failure(error)) }
+        if let error = obstacle(toProposing: payload, byteCountMax) { return completion(.failure(error)) }
         if let proposal { raft.machine.anticipate(proposal) }
         node.proposalSequence += 1
         let origin = ProposalID(node: node.id, incarnation: node.incarnation, sequence: node.proposalSequence)
@@ -67,11 +68,15 @@ final class LocalGroup: Group, RoutedGroup {
         node.requestTurn()
     }
 
-    private func obstacle(toProposing byteCount: Int, _ byteCountMax: Int) -> CommandError? {
+    private func obstacle(toProposing payload: [UInt8], _ byteCountMax: Int) -> CommandError? {
+        let byteCount = payload.count
         if node.phase == .stopped { return .shuttingDown }
         // Appended, it could never be replicated, and nothing behind it either.
         if byteCount > byteCountMax { return .tooLarge(byteCount: byteCount, byteCountMax: byteCountMax) }
-        if let refusal = disk.fullDiskRefusal(of: raft) { return refusal }
+        if raft.damage != nil { return .notConfirmed(raft.damageReason) }
+        if let refusal = disk.refusal(ofByteCount: byteCount, in: raft), !disk.mayUseReserve(payload[...], in: raft) {
+            return refusal
+        }
         guard raft.proposals.count < node.limits.node.pendingProposalCountMax,
             raft.proposals.byteCount + byteCount <= node.limits.node.pendingProposalByteCountMax
         else { return .overloaded("node \(node.id) has \(raft.proposals.count) commands waiting: try again later") }
@@ -89,6 +94,7 @@ final class LocalGroup: Group, RoutedGroup {
     func readBarrier(completion answer: @escaping CallerAnswer.Completion) {
         let completion = timed(answer) { $0.readEnded(after: $1, succeeded: $2) }
         guard node.phase != .stopped else { return completion(.failure(.shuttingDown)) }
+        if raft.damage != nil { return completion(.failure(.notConfirmed(raft.damageReason))) }
         if raft.injectedBugs.contains(.readsWithoutBarrier) { return completion(.success(())) }
         guard raft.reads.count < node.limits.node.pendingReadCountMax else {
             let reason = "node \(node.id) has \(raft.reads.count) reads waiting: try again later"
@@ -104,6 +110,13 @@ final class LocalGroup: Group, RoutedGroup {
         completion: @escaping (Result<Output, StorageError>) -> Void
     ) {
         guard let store else { return completion(.failure(.closed)) }
+        if let damage = raft.damage {
+            // Not at once, because callers try again.
+            _ = node.clock.schedule(after: .milliseconds(node.limits.raft.tickMilliseconds)) { [raft] in
+                completion(.failure(raft.damage == nil ? .closed : damage))
+            }
+            return
+        }
         store.read(after: index, until: cancellation, query, completion: completion)
         if store.isAwaited { node.requestTurn() }
     }

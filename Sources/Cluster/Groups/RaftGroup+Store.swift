@@ -33,6 +33,14 @@ extension RaftGroup {
                 || unappliedByteCount >= limits.node.unstoredByteCountMax)
     }
 
+    var damageReason: String { "node \(core.id) is replacing its damaged state store of group \(id)" }
+
+    /// Applying continues.
+    func takeMark() -> VerifyMark? {
+        if mark != nil { applyEnd = LogIndex(.max) }
+        return mark.take()
+    }
+
     /// What brings the state store from the last batch up to the applied index.
     func takeBatch() -> StateBatch {
         storedIndex = appliedIndex

@@ -1,6 +1,7 @@
 import DequeModule
 import RaftoralBase
 @_spi(Injected) import RaftoralRaft
+import RaftoralStorage
 
 /// One Raft group on this node: the core, its log in memory, its machine, and who waits for them.
 ///
@@ -58,13 +59,19 @@ final class RaftGroup {
     let recoveredEnd: LogIndex
     /// What the core has been told to take, until the log says that it restarts after it.
     private(set) var incoming: IncomingState?
+    /// Of the state store. The machine gets no entry until an image has replaced its state.
+    private(set) var damage: StorageError?
+    /// No later entry is applied for now. With `damage`, the entries up to here are skipped, because an image has them.
+    var applyEnd = LogIndex(.max)
+    /// The entry that was applied last, if it waits for a batch.
+    var mark: VerifyMark?
     /// Makes the snapshot that a follower is sent; nil as long as there is none.
     var onSnapshotWanted: (RaftGroup) -> Snapshot? = { _ in nil }
     /// Whether a member that has everything up to an index needs no snapshot, though the log here begins later.
     var servesMember: (RaftGroup, NodeID, LogIndex) -> Bool = { _, _, _ in false }
     private(set) var leadingSince: Nanoseconds = 0
     /// Of a leader: members whose logs end before the commit index, and since when each ends where it does.
-    private var standstills = FlatMap<NodeID, (match: LogIndex, since: Nanoseconds)>()
+    var standstills = FlatMap<NodeID, (match: LogIndex, since: Nanoseconds)>()
     private var knownLeader: NodeID = .none
     private var knownTerm: Term = 0
     private var queuedVote = HardState()
@@ -224,30 +231,6 @@ final class RaftGroup {
         return core.term == term && appliedIndex < index
     }
 
-    /// Up to where a member has told this leader that it has the committed entries. Of its own, after an election, the core
-    /// counts those that are still being written; what is applied is on the disk.
-    func acknowledgedIndex(of progress: RaftStatus.PeerProgress) -> LogIndex {
-        min(progress.match, progress.id == node ? appliedIndex : core.commitIndex)
-    }
-
-    func progress(of node: NodeID) -> RaftStatus.PeerProgress? { core.status.progress.first { $0.id == node } }
-
-    /// Called by the leader a few times a second.
-    func watchLogs(_ now: Nanoseconds) {
-        var found = FlatMap<NodeID, (match: LogIndex, since: Nanoseconds)>()
-        for member in core.status.progress where member.id != node && member.match < core.commitIndex {
-            let known = standstills[member.id]
-            found[member.id] = (member.match, known?.match == member.match ? known?.since ?? now : now)
-        }
-        standstills = found
-    }
-
-    /// For how long a member has written nothing of what is committed, as the leader knows; 0 when it lacks nothing. Its
-    /// disk may be full or stall while the member itself answers.
-    func standstill(of member: NodeID, _ now: Nanoseconds) -> Nanoseconds {
-        standstills[member].map { now - min(now, $0.since) } ?? 0
-    }
-
     // MARK: - Out
 
     /// The Readies of one turn. With more to apply than a turn may, the core has more of them for the next one.
@@ -293,7 +276,7 @@ final class RaftGroup {
         }
         // A snapshot that the core has taken has replaced the configuration, and is about to replace these entries.
         while incoming == nil, let message = unapplied.first, apply(message, &output) { unapplied.removeFirst() }
-        for completion in reads.takeReady(applied: appliedIndex) {
+        for completion in reads.takeReady(applied: damage == nil ? appliedIndex : 0) {
             output.answers.append(CallerAnswer(completion, .success(())))
         }
         updateLeader(now: now)
@@ -326,6 +309,7 @@ final class RaftGroup {
     private func apply(_ message: Message, _ output: inout Output) -> Bool {
         for entry in message.entries where entry.index > appliedIndex {
             invariant(entry.index == appliedIndex + 1, "entries are applied in order, each once")
+            guard entry.index <= applyEnd else { return false }
             let before = configuration
             guard apply(entry, &output) else {
                 lookAhead(after: entry.index)
@@ -340,7 +324,7 @@ final class RaftGroup {
             unstoredByteCount += UInt64(entry.data.count)
             turnByteCount += UInt64(entry.data.count)
             appliedDigest = AppliedDigest.extend(appliedDigest, with: entry)
-            if let observer {
+            if let observer, damage == nil {
                 observer.applied(
                     AppliedObservation(
                         node: node, group: id, entry: entry, digest: appliedDigest,
@@ -362,9 +346,12 @@ final class RaftGroup {
             output.configurationChanged = true
             return true
         }
-        guard let (payload, applied, isOwn) = open(entry) else { return true }
+        guard damage == nil, let (payload, applied, isOwn) = open(entry) else { return true }
         let sequence = applied.origin.sequence
-        guard machine.apply(payload, applied, proposal: isOwn ? proposals.proposal(sequence) : nil) else {
+        if let found = VerifyMark(payload) {
+            // Nobody waits for the marks that a start finds in the log.
+            if entry.index > recoveredEnd { (mark, applyEnd) = (found, entry.index) }
+        } else if !machine.apply(payload, applied, proposal: isOwn ? proposals.proposal(sequence) : nil) {
             return false
         }
         if isOwn, let completion = proposals.complete(sequence) {
@@ -450,16 +437,24 @@ final class RaftGroup {
         }
         incoming = nil
         do {
-            if !injectedBugs.contains(.skipsRestoringSnapshots) { machine.take(state.machine) }
             try log.applySnapshot(Snapshot(metadata: snapshot.metadata, data: []))
         } catch {
             throw .cannotRestore(group: id, reason: "\(error)")
         }
+        take(state)
+    }
+
+    func suspend(for error: StorageError) { (damage, applyEnd, mark) = (error, appliedIndex, nil) }
+
+    /// Precondition: the core has taken the state as a snapshot, or has handed out all entries up to its index.
+    func take(_ state: IncomingState) {
+        if !injectedBugs.contains(.skipsRestoringSnapshots) { machine.take(state.machine) }
+        (damage, applyEnd, mark, lookedAheadIndex) = (nil, LogIndex(.max), nil, 0)
         newestMilliseconds = max(newestMilliseconds, machine.newestMilliseconds)
         appliedDigest = state.digest
-        configuration = snapshot.metadata.confState
-        appliedIndex = snapshot.metadata.index
-        appliedTerm = snapshot.metadata.term
+        configuration = state.metadata.confState
+        appliedIndex = state.metadata.index
+        appliedTerm = state.metadata.term
         // Its file becomes the state store.
         storedIndex = appliedIndex
         unstoredByteCount = 0

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralRaft
 import RaftoralStorage
 
@@ -31,6 +32,10 @@ package protocol StateMachine: AnyObject {
     func fill(_ batch: inout StateBatch)
     /// The batch that was filled last is durable, and reads of the store see it.
     func didStore()
+    /// Whether the command is accepted when the disk has only its reserve left.
+    func mayUseReserve(_ payload: ArraySlice<UInt8>) -> Bool
+    /// Reads a part of a store that has exactly the present state, on any thread, for a comparison with other replicas.
+    func checksums(after index: LogIndex) -> @Sendable (StateDatabase) throws(StorageError) -> GetChecksumsResponse
     /// Reads a store, on any thread, for `take`.
     var preparation: @Sendable (StoredState) throws -> PreparedState { get }
     func take(_ prepared: PreparedState)
@@ -66,6 +71,14 @@ extension StateMachine {
     package func anticipate(_ proposal: AnyObject) {}
     package func didStore() {}
     package func didRewind(to index: LogIndex) {}
+    /// The membership is small, and a node with a larger disk has to be able to join.
+    package func mayUseReserve(_ payload: ArraySlice<UInt8>) -> Bool { true }
+
+    package func checksums(after index: LogIndex)
+        -> @Sendable (StateDatabase) throws(StorageError) -> GetChecksumsResponse
+    {
+        { _ throws(StorageError) in GetChecksumsResponse() }
+    }
 
     package func replay(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, from _: StateDatabase?)
         throws(StorageError)

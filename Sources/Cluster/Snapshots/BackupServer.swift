@@ -24,6 +24,8 @@ final class BackupServer {
     private var isMaking = false
     private var progress = ImageProgress()
     private var isClosed = false
+    /// A backup reads every page, and may be the first to find damage.
+    var onFailure: (StorageError) -> Void = { _ in }
 
     init(
         node: NodeContext, stores: GroupStores, group: LocalGroup, membershipGroup: LocalGroup,
@@ -54,6 +56,7 @@ final class BackupServer {
 
     /// - Parameter isCancelled: whether the caller has stopped waiting.
     func begin(isCancelled: @escaping () -> Bool, completion: @escaping Completion<BeginBackupResponse>) {
+        if current?.file.isOutdated == true { drop() }
         guard !isMaking, current == nil else {
             return completion(
                 .failure(
@@ -91,21 +94,24 @@ final class BackupServer {
         stores.makeImage(of: group.id, at: path) { [weak self] in
             self?.progress = $0
         } prepare: {
-            [schema = stores.schema, disk = node.environment.disk] () throws(StorageError) in
+            [schema = stores.schema] disk throws(StorageError) in
             try BackupFile.make(of: path, info: info, schema: schema, disk: disk)
         } completion: { [weak self, environment = node.environment] result in
             guard let self, !isClosed, !isCancelled() else {
                 self?.isMaking = false
+                try? result.get().frozen?.thaw.set()
                 FileServer.remove(path, environment)
                 return completion(
                     .failure(GRPCStatus(code: .unavailable, message: "this node is shutting down: ask another one")))
             }
             isMaking = false
             switch result {
-            case .failure(let error): completion(.failure(error.backupStatus))
+            case .failure(let error):
+                completion(.failure(error.backupStatus))
+                onFailure(error)
             case .success(let made):
                 let file = FileServer(
-                    path, byteCount: made.byteCount, checksum: made.checksum, environment: node.environment,
+                    path, made, environment: node.environment,
                     pieceByteCountMax: limits.backupPieceByteCount, bytesPerSecondMax: limits.backupBytesPerSecondMax)
                 current = Backup(id: id, file: file)
                 watch(id)

@@ -19,6 +19,7 @@ final class FileServer {
     let byteCount: UInt64
     /// CRC-32C of the whole file.
     let checksum: UInt32
+    private let frozen: FrozenStore?
     private let environment: Environment
     private let pieceByteCountMax: Int
     private let bytesPerSecondMax: UInt64
@@ -28,17 +29,19 @@ final class FileServer {
     private var isGone = false
 
     init(
-        _ path: String, byteCount: UInt64, checksum: UInt32, environment: Environment, pieceByteCountMax: Int,
+        _ path: String, _ image: MadeImage, environment: Environment, pieceByteCountMax: Int,
         bytesPerSecondMax: UInt64
     ) {
         self.path = path
-        self.byteCount = byteCount
-        self.checksum = checksum
+        (byteCount, checksum, frozen) = (image.byteCount, image.checksum, image.frozen)
         self.environment = environment
         self.pieceByteCountMax = pieceByteCountMax
         self.bytesPerSecondMax = bytesPerSecondMax
         lastUsed = environment.clock.now
     }
+
+    /// The file was the store itself, and has changed.
+    var isOutdated: Bool { frozen?.failure != nil }
 
     /// Without a reader for so long.
     var idleTime: Nanoseconds { readerCount > 0 ? 0 : environment.clock.now - lastUsed }
@@ -60,7 +63,7 @@ final class FileServer {
             return completion(nil)
         }
         environment.work.perform {
-            [path, pieceByteCountMax, disk = environment.disk] () -> Result<[UInt8], StorageError> in
+            [path, pieceByteCountMax, disk = frozen?.disk ?? environment.disk] () -> Result<[UInt8], StorageError> in
             do throws(StorageError) {
                 return .success(
                     try StateFiles.readPiece(path, at: offset, byteCountMax: pieceByteCountMax, disk: disk))
@@ -70,13 +73,14 @@ final class FileServer {
         } completion: { [self] result in
             readerCount -= 1
             lastUsed = environment.clock.now
-            completion(isGone ? nil : result)
+            completion(isGone ? nil : frozen?.failure.map { .failure($0) } ?? result)
         }
     }
 
     /// One that stays goes at the next start.
     func remove() {
         isGone = true
+        frozen?.thaw.set()
         Self.remove(path, environment)
     }
 

@@ -7,6 +7,8 @@ struct MadeImage: Sendable {
     var byteCount: UInt64
     /// CRC-32C of the file.
     var checksum: UInt32
+    /// Nil: the image is a copy on the node's disk.
+    var frozen: FrozenStore?
 }
 
 struct ImageProgress {
@@ -39,15 +41,27 @@ extension GroupStores {
     /// Brings the state store up to what the group has applied now, or further, and copies it to `path`, at a bounded
     /// rate and without holding up the loop. After a failure nothing is left there. `prepare` changes the copy before it
     /// is measured, on another thread. `progress` hears of each piece; with the last one, of the index that the image holds.
+    /// Without space for a copy, the file of the store itself is the image.
     func makeImage(
         of group: GroupID, at path: String, progress: @escaping (ImageProgress) -> Void,
-        prepare: @escaping @Sendable () throws(StorageError) -> Void = {},
+        prepare: @escaping @Sendable (any Disk) throws(StorageError) -> Void = { _ in },
         completion: @escaping (Result<MadeImage, StorageError>) -> Void
     ) {
         whenCurrent(group) { [weak self] result in
             guard let self else { return }
             let store: GroupStore
             do throws(StorageError) { store = try result.get() } catch { return completion(.failure(error)) }
+            guard group == .membership || disk.reserve.hasSpaceForCopy else {
+                return store.freeze { [weak self, schema] result in
+                    switch result {
+                    case .success(let frozen):
+                        self?.measure(path, frozen, prepare, completion) { () throws(StorageError) in
+                            try frozen.show(at: path, group: group, schema: schema)
+                        }
+                    case .failure(let error): completion(.failure(error))
+                    }
+                }
+            }
             let image = StateImage(path, disk: node.environment.disk)
             let report = ProgressReport("copying the state", of: group, node)
             let didCopy = { (index: LogIndex?) in
@@ -58,7 +72,7 @@ extension GroupStores {
             advance(image, of: store, Pacer(), didCopy) { [weak self] result in
                 guard let self else { return }
                 switch result {
-                case .success(let head): measure(path, head, prepare, completion)
+                case .success(let head): measure(path, nil, prepare, completion) { head }
                 case .failure(let error): completion(.failure(error))
                 }
             }
@@ -89,18 +103,23 @@ extension GroupStores {
     }
 
     private func measure(
-        _ path: String, _ head: StateHead, _ prepare: @escaping @Sendable () throws(StorageError) -> Void,
-        _ completion: @escaping (Result<MadeImage, StorageError>) -> Void
+        _ path: String, _ frozen: FrozenStore?, _ prepare: @escaping @Sendable (any Disk) throws(StorageError) -> Void,
+        _ completion: @escaping (Result<MadeImage, StorageError>) -> Void,
+        readHead: @escaping @Sendable () throws(StorageError) -> StateHead
     ) {
-        let disk = node.environment.disk
+        let disk = frozen?.disk ?? node.environment.disk
         node.environment.work.perform { () -> Result<MadeImage, StorageError> in
             do throws(StorageError) {
-                try prepare()
+                let head = try readHead()
+                try prepare(disk)
                 let (byteCount, checksum) = try StateFiles.measure(path, disk: disk)
-                return .success(MadeImage(head: head, byteCount: byteCount, checksum: checksum))
+                if let failure = frozen?.failure { throw failure }
+                return .success(MadeImage(head: head, byteCount: byteCount, checksum: checksum, frozen: frozen))
             } catch {
                 try? StateFiles.remove(path, disk)
-                return .failure(error)
+                defer { frozen?.thaw.set() }
+                // A file that has changed meanwhile only looks damaged.
+                return .failure(frozen?.failure ?? error)
             }
         } completion: {
             completion($0)

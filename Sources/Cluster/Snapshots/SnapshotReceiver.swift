@@ -19,6 +19,8 @@ final class SnapshotReceiver {
         /// The receiver is in use on another thread.
         var isWorking = false
         var isGivenUp = false
+        /// This node has asked for it, and the sender need not be a leader.
+        var isRequested = false
         var report: ProgressReport?
 
         init(
@@ -66,11 +68,13 @@ final class SnapshotReceiver {
         // One after the other: the leader offers again what is still needed then.
         if group.core.isRestoring || stores[group.id]?.state == .adopting { return true }
         if let state = arrived[group.id], group.core.needsSnapshot(state.metadata) {
-            step(message, with: state, group)
+            // A leader of an earlier term may lack entries that the image has.
+            if message.term >= state.term { step(message, with: state, group) }
             return true
         }
         guard group.core.needsSnapshot(snapshot.metadata) else { return false }
-        begin(message, snapshot, group)
+        // The group may be skipping entries for the image that has arrived.
+        if group.damage == nil || arrived[group.id] == nil { begin(message, snapshot, group) }
         return true
     }
 
@@ -80,6 +84,44 @@ final class SnapshotReceiver {
         var message = message
         message.snapshot = Snapshot(metadata: state.metadata, data: [])
         if !group.step(message, with: state) { remove(state.path, of: group.id) }
+    }
+
+    // MARK: - Replacing a damaged store
+
+    func isBusy(with group: RaftGroup) -> Bool {
+        fetches[group.id] != nil || arrived[group.id] != nil || removalCounts[group.id] != nil || group.core.isRestoring
+    }
+
+    /// - Parameter message: a member's offer. The core never sees it.
+    func fetchReplacement(_ message: Message, _ group: RaftGroup) {
+        guard let snapshot = message.snapshot, group.damage != nil, isNeeded(snapshot.metadata, by: group),
+            !isBusy(with: group)
+        else { return }
+        begin(message, snapshot, group)
+        fetches[group.id]?.isRequested = true
+    }
+
+    /// Brings a damaged group to the index of the image that has arrived, and returns the image once the group is there.
+    func takeReplacement(for group: RaftGroup) -> IncomingState? {
+        guard let state = arrived[group.id], !group.core.isRestoring else { return nil }
+        let index = state.metadata.index
+        if index == group.appliedIndex { return arrived.removeValue(forKey: group.id) }
+        if index <= group.core.commitIndex {
+            guard group.applyEnd < index else { return nil }
+            group.applyEnd = index
+            node.requestTurn()
+        } else if group.core.needsSnapshot(state.metadata), group.core.term >= state.term, group.leader != .none,
+            !group.isLeader
+        {
+            // The log here ends before the image, so it is a snapshot like those that the leader sends.
+            step(Message(kind: .snapshot, to: node.id, from: group.leader, term: group.core.term), with: state, group)
+            node.requestTurn()
+        }
+        return nil
+    }
+
+    private func isNeeded(_ metadata: SnapshotMetadata, by group: RaftGroup) -> Bool {
+        group.core.needsSnapshot(metadata) || group.damage != nil && metadata.index >= group.appliedIndex
     }
 
     // MARK: - Fetching
@@ -97,7 +139,8 @@ final class SnapshotReceiver {
             if known.reference == reference, known.metadata == snapshot.metadata { return }
             postponed[group.id] = message
             // What its own leader has replaced is there until nobody reads it any more.
-            let isElsewhere = known.message.from != message.from && known.offset < known.reference.byteCount
+            let isElsewhere =
+                !known.isRequested && known.message.from != message.from && known.offset < known.reference.byteCount
             if isElsewhere { giveUp(group.id) }
             return
         }
@@ -192,7 +235,9 @@ final class SnapshotReceiver {
                 fetches[group.id] = nil
                 postponed[group.id] = nil
                 arrived[group.id] = IncomingState(
-                    metadata: fetch.metadata, digest: digest, machine: machine, path: fetch.receiver.path)
+                    metadata: fetch.metadata, digest: digest, machine: machine, path: fetch.receiver.path,
+                    term: fetch.message.term)
+                if fetch.isRequested { return node.requestTurn() }
                 var message = fetch.message
                 if message.term < group.core.term, group.core.leader != .none, group.core.leader != node.id {
                     (message.term, message.from) = (group.core.term, group.core.leader)
@@ -223,9 +268,9 @@ final class SnapshotReceiver {
         let end = Nanoseconds.milliseconds(2 * limits.imageIdleMilliseconds)
         for group in groups {
             if let fetch = fetches[group.id], !fetch.isWorking {
-                if now >= fetch.lastProgress + end || !group.core.needsSnapshot(fetch.metadata) { giveUp(group.id) }
+                if now >= fetch.lastProgress + end || !isNeeded(fetch.metadata, by: group) { giveUp(group.id) }
             }
-            if let state = arrived[group.id], !group.core.needsSnapshot(state.metadata) {
+            if let state = arrived[group.id], !isNeeded(state.metadata, by: group) {
                 arrived[group.id] = nil
                 remove(state.path, of: group.id)
             }
@@ -312,4 +357,6 @@ struct IncomingState {
     let machine: PreparedState
     /// Durable, beside the state store.
     let path: String
+    /// Of its sender. The leaders of this term and of later ones have all its entries.
+    var term: Term = 0
 }

@@ -34,6 +34,7 @@ final class SnapshotSender {
     private var images = FlatMap<GroupID, [Image]>()
     private var making: [GroupID: ImageProgress] = [:]
     private var retryAt: [GroupID: Nanoseconds] = [:]
+    private var failedGroups: Set<GroupID> = []
     /// When each got an offer, or fetched something, for the last time.
     private var receivers: [Receiver: Nanoseconds] = [:]
     private var isClosed = false
@@ -59,13 +60,35 @@ final class SnapshotSender {
         return nil
     }
 
+    /// For a member whose store is damaged. It has its log, so this node need not lead.
+    func offer(_ request: OfferImageRequest) -> Result<OfferImageResponse, GRPCStatus> {
+        guard request.clusterID == node.clusterID, let group = groups[request.groupID],
+            group.members.contains(request.fromNodeID)
+        else {
+            let text = "node \(node.id) does not know node \(request.fromNodeID) as a member of this cluster and group"
+            return .failure(GRPCStatus(.failedPrecondition, text))
+        }
+        if let image = images[group.id]?.last, image.metadata.index >= request.lowestIndex,
+            image.metadata.confState.contains(request.fromNodeID)
+        {
+            var message = Message(kind: .snapshot, to: request.fromNodeID, from: node.id, term: group.core.term)
+            message.snapshot = image.snapshot
+            return .success(OfferImageResponse(raftMessage: PeerMessage(group: group.id, message: message).encoded()))
+        }
+        // The caller hears of each failure, so that it asks another member.
+        if failedGroups.remove(group.id) == nil, group.appliedIndex >= request.lowestIndex { make(of: group) }
+        guard making[group.id] == nil else { return .success(OfferImageResponse()) }
+        let text = "node \(node.id) cannot make an image with entry \(request.lowestIndex) now: ask another node"
+        return .failure(GRPCStatus(.unavailable, text))
+    }
+
     private func isUsable(_ image: Image, for group: RaftGroup) -> Bool {
         catchUps.canServe(group, after: image.metadata.index)
             && group.members.allSatisfy(image.metadata.confState.contains)
     }
 
     private func make(of group: RaftGroup) {
-        guard !isClosed, making[group.id] == nil, now >= retryAt[group.id] ?? 0 else { return }
+        guard !isClosed, group.damage == nil, making[group.id] == nil, now >= retryAt[group.id] ?? 0 else { return }
         making[group.id] = ImageProgress()
         let id = UInt64.random(in: 1...(.max >> 1), using: &node.random)
         let path = "\(stores.directory.backupPath)/\(group.id)-\(id).image"
@@ -84,7 +107,7 @@ final class SnapshotSender {
 
     private func take(_ made: MadeImage, _ id: UInt64, _ path: String, of group: RaftGroup) {
         let file = FileServer(
-            path, byteCount: made.byteCount, checksum: made.checksum, environment: node.environment,
+            path, made, environment: node.environment,
             pieceByteCountMax: limits.imagePieceByteCount, bytesPerSecondMax: limits.imageBytesPerSecondMax)
         images[group.id, default: []].append(Image(id: id, metadata: made.head.metadata, file: file, madeAt: now))
         node.metrics.images.made += 1
@@ -98,6 +121,7 @@ final class SnapshotSender {
     private func recordFailure(_ error: StorageError, of group: RaftGroup) {
         if case .damaged = error { return node.stop(because: .storage(error)) }
         node.metrics.images.failed += 1
+        failedGroups.insert(group.id)
         retryAt[group.id] = now + .milliseconds(limits.imageRetryMilliseconds)
     }
 
@@ -159,8 +183,9 @@ final class SnapshotSender {
             }
         }
         for group in groups {
-            for image in images[group.id] ?? [] where image.file.idleTime >= idleTimeMax { image.file.remove() }
-            images[group.id]?.removeAll { $0.file.idleTime >= idleTimeMax }
+            let isOver = { [idleTimeMax] (image: Image) in image.file.idleTime >= idleTimeMax || image.file.isOutdated }
+            for image in images[group.id] ?? [] where isOver(image) { image.file.remove() }
+            images[group.id]?.removeAll(where: isOver)
             if images[group.id]?.isEmpty == true { images[group.id] = nil }
         }
     }

@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralStorage
 
 /// Checks what the directory of a stopped node holds as a start does: who it is, its log, its snapshots and state stores,
-/// and whether they fit together.
+/// and whether they fit together. Unlike a start, it reads every page.
 public enum DataCheck {
     /// The groups whose state is whole, and the node; nil when the directory is that of no node yet. Changes nothing.
     /// Whoever calls it holds the directory. Blocks.
@@ -22,6 +22,12 @@ public enum DataCheck {
         }
         _ = try ClusterRecovery.recover(
             identity, directory, MembershipMachine(), machines, disk: overlay, limits: limits)
+        // Opening the stores has completed their checkpoints, in the overlay.
+        for group in identity.groups {
+            try onStorage { () throws(StorageError) in
+                try StatePages.check(group, in: directory.statePath, disk: overlay)
+            }
+        }
         return identity
     }
 }

@@ -37,14 +37,22 @@ extension NodeStarter {
         let membership = MembershipMachine()
         membership.injectedBugs = configuration.injectedBugs
         var (groups, membershipEntries) = ([RaftGroup](), [Entry]())
+        var token: UInt64?
         for id in identity.groups.ordered() {
             let machine = makeMachine(of: id, membership)
-            let recovery = try await recover(id, into: machine, opened)
+            let recovery: GroupRecovery
+            do throws(NodeError) { recovery = try await recover(id, into: machine, opened) } catch {
+                let fetch = StoreFetch(
+                    starter: self, identity: identity, group: id, logs: opened.recovered, token: token ?? random.next())
+                token = fetch.token
+                try await fetch.repair(error, from: StartHandshake.members(membership, membershipEntries), for: machine)
+                recovery = try await recover(id, into: machine, opened)
+            }
             groups.append(try makeGroup(id, identity, machine, recovery))
             if id == .membership { membershipEntries = recovery.entries }
         }
         let instance = NodeInstance(
-            nodeID: identity.nodeID, incarnation: identity.incarnation, token: random.next(),
+            nodeID: identity.nodeID, incarnation: identity.incarnation, token: token ?? random.next(),
             positions: groups.map { GroupPosition(groupID: $0.id, index: $0.recoveredEnd) })
         if members == nil {
             let known = StartHandshake.members(membership, membershipEntries)

@@ -2,7 +2,7 @@ import RaftoralBase
 
 /// Beside a file in which damage was found while it was in use, what was found: `FILE.damaged`, a line of text.
 ///
-/// The node refuses the file from then on, until it is repaired from its peers, which removes the note with the data, or
+/// The node refuses the file from then on, until it has a new one from a peer, which removes the note, or
 /// somebody who knows that the file is whole removes the note.
 struct DamageNote {
     static let suffix = ".damaged"

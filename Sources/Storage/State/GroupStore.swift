@@ -31,6 +31,12 @@ package final class GroupStore {
     /// Batches are durable in the journal only.
     package private(set) var needsCheckpoint = false
 
+    /// The file is closed, and no other one has taken its place.
+    package private(set) var hasFailedToAdopt = false
+    /// No checkpoint begins before all of them are set.
+    private var thaws: [Cancellation] = []
+    private var freezers: [(Result<FrozenStore, StorageError>) -> Void] = []
+
     private let fullDiskRetry: Nanoseconds
 
     /// - Parameters:
@@ -76,7 +82,7 @@ package final class GroupStore {
     }
 
     private func checkpointIfPossible() {
-        if needsCheckpoint, state == .idle, !isClosed, !store.isScanning { attemptCheckpoint(isFirst: true) }
+        if needsCheckpoint, state == .idle, !isClosed, !store.isScanning, !isFrozen { attemptCheckpoint(isFirst: true) }
     }
 
     private func attemptCheckpoint(isFirst: Bool) {
@@ -87,6 +93,7 @@ package final class GroupStore {
             guard case .failure(.noSpace(let error)) = result else {
                 (state, needsCheckpoint) = (.idle, false)
                 if !isFirst { onSpace(nil) }
+                for freezer in takeFreezers() { freezer(result.map(makeFrozen)) }
                 return onCheckpoint(result.map { writtenIndex })
             }
             state = .full
@@ -105,6 +112,8 @@ package final class GroupStore {
     package func adopt(_ path: String, index: LogIndex, completion: @escaping (Result<Void, StorageError>) -> Void) {
         (imageCount, imageIndex) = (imageCount + 1, index)
         needsCheckpoint = false
+        thaw(all: true)
+        for freezer in takeFreezers() { freezer(.failure(.closed)) }
         retry?.cancel()
         if state == .full { onSpace(nil) }
         attemptToAdopt(path, index, isFirst: true, completion)
@@ -119,7 +128,7 @@ package final class GroupStore {
             guard case .failure(.noSpace(let error)) = result else {
                 state = .idle
                 if !isFirst { onSpace(nil) }
-                if case .success = result { didWrite(upTo: index) }
+                if case .success = result { didWrite(upTo: index) } else { hasFailedToAdopt = true }
                 return completion(result)
             }
             if isFirst { onSpace(.noSpace(error)) }
@@ -128,6 +137,47 @@ package final class GroupStore {
                 self?.attemptToAdopt(path, index, isFirst: false, completion)
             }
         }
+    }
+
+    // MARK: - Reading the file itself
+
+    package var path: String { store.path }
+    package var journalByteCount: Int { store.journalByteCount }
+    package var isFrozen: Bool { !thaws.isEmpty }
+
+    /// Calls back once the file has every batch that is written now. Later batches stay in the journal until the file thaws.
+    package func freeze(completion: @escaping (Result<FrozenStore, StorageError>) -> Void) {
+        guard !isClosed, state != .adopting else { return completion(.failure(.closed)) }
+        if needsCheckpoint { freezers.append(completion) } else { completion(.success(makeFrozen())) }
+    }
+
+    /// Resumes checkpoints if all readers of the frozen file have finished. With `all`, the remaining ones fail.
+    package func thaw(all: Bool) {
+        if all { for thaw in thaws { thaw.set() } }
+        thaws.removeAll(where: \.isSet)
+        checkpointIfPossible()
+    }
+
+    private func makeFrozen() -> FrozenStore {
+        let frozen = store.freeze()
+        thaws.append(frozen.thaw)
+        return frozen
+    }
+
+    private func takeFreezers() -> [(Result<FrozenStore, StorageError>) -> Void] {
+        defer { freezers = [] }
+        return freezers
+    }
+
+    /// As `StateStore.scrub`.
+    package func scrub(piece: UInt64, completion: @escaping (Result<UInt64?, StorageError>) -> Void) {
+        store.scrub(piece: piece, completion: completion)
+    }
+
+    /// The store gets no further batch, and no start uses it.
+    package func note(_ damage: StorageError) {
+        store.note(damage)
+        failWaiters(damage)
     }
 
     // MARK: - Who needs what is in the store
@@ -153,6 +203,7 @@ package final class GroupStore {
         let failed = waiters
         waiters = []
         for waiter in failed { waiter.completion(.failure(error)) }
+        for freezer in takeFreezers() { freezer(.failure(error)) }
     }
 
     /// As `StateStore.read`, once the store has everything up to `index`, and the newest image.
@@ -184,6 +235,7 @@ package final class GroupStore {
 
     package func close(completion: @escaping () -> Void) {
         isClosed = true
+        thaw(all: true)
         failWaiters(.closed)
         retry?.cancel()
         store.close(completion: completion)

@@ -273,16 +273,6 @@ package final class StateDatabase {
         try StateFiles.requireSpace(for: byteCount, at: path, disk, to: purpose)
     }
 
-    /// Returns some free pages to the file system once they are a quarter of the file. True: it has more to return.
-    package func shrink() throws(StorageError) -> Bool {
-        let keptCount = max(256, try number("PRAGMA page_count") / 4)
-        guard try number("PRAGMA freelist_count") > keptCount, try number("PRAGMA auto_vacuum") > 0 else {
-            return false
-        }
-        try run("PRAGMA incremental_vacuum(4096)")
-        return true
-    }
-
     func check(_ result: Int32) throws(StorageError) {
         guard result != SQLITE_OK, result != SQLITE_ROW, result != SQLITE_DONE else { return }
         throw refused(result)

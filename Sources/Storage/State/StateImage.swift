@@ -95,6 +95,15 @@ public enum StateFiles {
         }
     }
 
+    /// Blocks.
+    package static func byteCount(of path: String, _ disk: any Disk) throws(StorageError) -> UInt64 {
+        try onDisk { () throws(DiskError) in
+            let file = try disk.open(path, .readOnly)
+            defer { file.close() }
+            return try file.byteCount
+        }
+    }
+
     /// How many bytes it has, and their checksum. Blocks.
     public static func measure(_ path: String, disk: any Disk) throws(StorageError) -> (UInt64, checksum: UInt32) {
         var checksum: UInt32 = 0

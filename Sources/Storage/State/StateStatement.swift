@@ -81,6 +81,14 @@ package final class StateStatement {
     }
 
     package func text(_ column: Int32) -> String { String(decoding: bytes(column), as: UTF8.self) }
+
+    /// Of all columns of the row.
+    package var checksum: UInt32 {
+        (0..<sqlite3_column_count(statement)).reduce(0) { sum, column in
+            let value = bytes(column)
+            return StateFiles.checksumOf(value, continuing: sum &+ UInt32(truncatingIfNeeded: value.count))
+        }
+    }
 }
 
 /// Tells work on another thread that nobody waits for it any more.

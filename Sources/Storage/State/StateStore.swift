@@ -55,6 +55,10 @@ package final class StateStore {
         let disk: any Disk
         /// Under way: they end before the database does.
         var images: [StateImage] = []
+        /// A checkpoint has failed, so the file may have pages that are written in part.
+        var isTorn = false
+        /// Set once the file has its `DamageNote`. It is replaced only while nothing reads.
+        var noted = Cancellation()
 
         init(_ rows: StateRows, group: GroupID, path: String, disk: any Disk, limits: StateLimits) {
             self.rows = rows
@@ -91,7 +95,10 @@ package final class StateStore {
         /// Damage that no start looks for, such as that of an index, shows when the page is needed. From then on the file
         /// is refused at the start, so that the node is repaired and does not stop again and again.
         func recordDamage(_ error: StorageError) {
-            guard case .damaged(let damaged, let offset, let reason) = error, damaged == path else { return }
+            guard case .damaged(let damaged, let offset, let reason) = error, damaged == path, !noted.isSet else {
+                return
+            }
+            noted.set()
             DamageNote(offset: offset, reason: reason).save(for: path, disk)
         }
     }
@@ -120,7 +127,11 @@ package final class StateStore {
         try DamageNote.refuseNoted(path(of: group, in: directory), disk)
     }
 
-    static func path(of group: GroupID, in directory: String) -> String {
+    package var path: String { file.path }
+
+    func freeze() -> FrozenStore { FrozenStore(file.path, on: file.disk) }
+
+    package static func path(of group: GroupID, in directory: String) -> String {
         filePath(directory, "\(group)\(suffix)")
     }
 
@@ -156,7 +167,9 @@ package final class StateStore {
         invariant(!isScanning, "a checkpoint does not wait for a long read")
         isCheckpointing = true
         write { file throws(StorageError) in
+            file.isTorn = true
             try file.rows.database.checkpoint()
+            file.isTorn = false
         } completion: { [self] result in
             // A full disk must not keep lists out.
             (isCheckpointing, journalByteCount) = (false, 0)
@@ -172,7 +185,10 @@ package final class StateStore {
         write(needsFileAlone: true) { file throws(StorageError) in
             for image in file.images { image.end() }
             file.images = []
+            // The checkpoint of a damaged file may fail, and its note keeps a start from using it.
+            if file.noted.isSet { file.rows.database.close() }
             try Self.replace(file.rows.database, file.path, by: path, file.disk)
+            (file.isTorn, file.noted) = (false, Cancellation())
             file.rows = try Self.open(file.path, file.rows.schema, file.disk, file.limits)
             file.rows = try Self.makeShrinkable(file.rows, group: file.group, file.disk, file.limits)
         } completion: { [self] result in
@@ -197,6 +213,33 @@ package final class StateStore {
             return head
         } completion: {
             completion($0)
+        }
+    }
+
+    /// As `StatePages.check(piece:)`, between two writes; nil when the file cannot be checked now. It leaves no note of damage.
+    func scrub(piece: UInt64, completion: @escaping (Result<UInt64?, StorageError>) -> Void) {
+        write { file throws(StorageError) -> Result<UInt64?, StorageError> in
+            if file.isTorn { return .success(nil) }
+            if let next = try? StatePages.check(piece: piece, of: file.path, file.disk) { return .success(next) }
+            // Only an error that repeats is damage.
+            do throws(StorageError) {
+                return .success(try StatePages.check(piece: piece, of: file.path, file.disk))
+            } catch {
+                guard case .disk(let cause) = error, cause.kind == .io, cause.operation == "read" else {
+                    return .failure(error)
+                }
+                return .failure(.damaged(file: file.path, offset: 0, reason: "\(cause)"))
+            }
+        } completion: {
+            completion($0.flatMap { $0 })
+        }
+    }
+
+    /// From now on a start does not use the file.
+    func note(_ damage: StorageError) {
+        write { file throws(StorageError) in
+            file.recordDamage(damage)
+        } completion: { _ in
         }
     }
 

@@ -315,10 +315,17 @@ final class StateVFSFile {
     }
 
     private func check(_ page: UnsafeRawBufferPointer, at offset: UInt64) -> Int32 {
-        let stored = page.loadUnaligned(fromByteOffset: StateVFS.checksumOffset, as: UInt64.self).littleEndian
-        if stored == UInt64(Self.checksum(page, at: offset)) { return SQLITE_OK }
-        vfs.fail(.damaged(file: path, offset: offset, reason: "the checksum of the page does not match"))
+        if Self.isIntact(page, at: offset) { return SQLITE_OK }
+        vfs.fail(.damaged(file: path, offset: offset, reason: Self.mismatch))
         return raftoralExtended(SQLITE_IOERR, 32)
+    }
+
+    static let mismatch = "the checksum of the page does not match"
+
+    static func isIntact(_ page: UnsafeRawBufferPointer, at offset: UInt64) -> Bool {
+        guard page.count == StateVFS.pageByteCount else { return false }
+        let stored = page.loadUnaligned(fromByteOffset: StateVFS.checksumOffset, as: UInt64.self).littleEndian
+        return stored == UInt64(checksum(page, at: offset))
     }
 
     /// Bound to its place, so that a page in the place of another one is found, too.

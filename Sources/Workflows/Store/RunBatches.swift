@@ -15,6 +15,8 @@ struct RunBatches {
     private static let changedCountPerBatch = 4_096
     /// Expired runs that one batch deletes, in addition to two for each run that it writes.
     private static let deletedCountPerBatchMax = 2_000
+    /// A run has rows in about so many tables and indexes.
+    private static let pageCountPerDeletion = 16
 
     private let indexes: [any RunIndex.Type]
     private var outcome = Outcome()
@@ -51,15 +53,19 @@ struct RunBatches {
         batch.perform { [indexes, outcome, limits = engine.limits] database throws(StorageError) in
             var writer = RunWriter(database, indexes: indexes)
             writer.limits = limits
-            for run in runs { try writer.write(run) }
             var budget = RunWriter.Budget(runCount: Self.deletedCountPerBatchMax + 2 * runs.count)
-            for (namespace, end) in expiries {
-                outcome.oldestEnds[namespace] = .some(try writer.deleteRuns(of: namespace, endedBefore: end, &budget))
+            let hasFreePages = try database.deleting { pageCountMax throws(StorageError) in
+                for run in runs { try writer.write(run) }
+                budget.runCount = min(budget.runCount, max(2, pageCountMax / Self.pageCountPerDeletion))
+                for (namespace, end) in expiries {
+                    outcome.oldestEnds[namespace] = .some(
+                        try writer.deleteRuns(of: namespace, endedBefore: end, &budget))
+                }
+                try writer.deleteNamespaces(&budget)
+                try writer.finish()
             }
-            try writer.deleteNamespaces(&budget)
-            try writer.finish()
             outcome.deletedCounts = writer.deletedCounts
-            outcome.hasMore = try database.shrink() || budget.isSpent
+            outcome.hasMore = hasFreePages || budget.isSpent
         }
     }
 

@@ -63,6 +63,9 @@ package enum SwiftRunRows {
 
     // MARK: - Backups
 
+    /// Histories of Swift workflows for which a backup fills the views `workflows` and `steps` on a disk without space for a copy.
+    private static let describedByteCountMax: Int64 = 16 << 20
+
     static var backupViews: Tables {
         var tables = Tables(creation: "", removal: "")
         tables.describeInBackup = { database throws(StorageError) in try describeRuns(in: database) }
@@ -91,6 +94,10 @@ package enum SwiftRunRows {
             """)
         let reader = RunReader(database, group: .firstWorkflows)
         let isSwift = "queue = ? AND namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL)"
+        if database.isTrial {
+            let sql = "SELECT sum(history_bytes) FROM run_states WHERE \(isSwift)"
+            guard try database.number(sql, .text(Execution.functionQueue)) <= describedByteCountMax else { return }
+        }
         for index in try reader.indexes(where: isSwift, [.text(Execution.functionQueue)]) {
             let run: WorkflowRun?
             do { run = try reader.run(index)?.wholeFunction } catch let error as StorageError { throw error } catch {

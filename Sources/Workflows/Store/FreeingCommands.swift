@@ -1,0 +1,39 @@
+import RaftoralMessages
+import RaftoralTemporalMessages
+
+extension EngineMachine {
+    /// A command that deletes or terminates, on a disk that has only its reserve left.
+    private static let freeingCommandByteCountMax = 256 << 10
+
+    package func mayUseReserve(_ payload: ArraySlice<UInt8>) -> Bool {
+        guard payload.count <= Self.freeingCommandByteCountMax else { return false }
+        switch ProposedCommand.Content(payload) {
+        case .own(.variableDelete)?, .own(.settings)?: return true
+        case .execution(.batchStep(let step), _, _)?:
+            return step.commands.allSatisfy { (try? ExecutionCommand(stored: $0))?.helpsToFreeSpace == true }
+        case .execution(let command, _, _)?: return command.helpsToFreeSpace
+        default: return false
+        }
+    }
+}
+
+extension ExecutionCommand {
+    fileprivate var helpsToFreeSpace: Bool {
+        switch self {
+        case .delete, .deleteNamespace, .deleteSchedule, .deleteStandaloneActivity, .deleteStandaloneOperation,
+            .terminate, .terminateStandaloneActivity, .terminateStandaloneOperation, .updateNamespace, .endBatch,
+            .raiseLevel:
+            return true
+        // Without a run, it only brings the time by which runs expire.
+        case .advance(let advance): return advance.run == 0
+        case .startBatch(let start):
+            switch start.request.operation {
+            case .deletionOperation?, .terminationOperation?, .deleteActivitiesOperation?,
+                .terminateActivitiesOperation?:
+                return true
+            default: return false
+            }
+        default: return false
+        }
+    }
+}

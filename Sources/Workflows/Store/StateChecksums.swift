@@ -1,0 +1,89 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralStorage
+
+/// Checksums of a part of a store, which are equal on all replicas at one index. They leave out what depends on a node's batches: how
+/// events are divided into rows, and expired runs that are not deleted yet.
+struct StateChecksums: Sendable {
+    /// Runs that `raftoral cluster verify` compares at one index. The state store writes nothing while it reads them.
+    static let verifiedRunCountMax = 10_000
+    /// The states and histories of these runs, unless one run has more.
+    private static let verifiedByteCountMax = 32 << 20
+    /// The names of these runs.
+    private static let verifiedNameByteCountMax = 2 << 20
+
+    /// A node has all their rows in memory, which bounds them.
+    private static let tables = [
+        "engine", "namespaces WHERE record IS NOT NULL", "variables", "reset_pieces", "nexus_endpoints", "nexus_key",
+        "batch_jobs", "deployments", "version_counts", "schedules", "schedule_definitions", "schedule_outcomes",
+        "time_zones", "slot_counts WHERE namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL)",
+    ]
+
+    private let after: LogIndex
+    private var namespaces: [Namespace.Number: (name: String, expiry: Int64)] = [:]
+
+    init(of engine: ExecutionMachine, after: LogIndex) {
+        self.after = after
+        for space in engine.namespaces.all {
+            namespaces[space.number] = (space.name, space.expiry(at: engine.newestMilliseconds))
+        }
+    }
+
+    func compute(in database: StateDatabase) throws(StorageError) -> GetChecksumsResponse {
+        var result = GetChecksumsResponse()
+        for rows in Self.tables where after == 0 {
+            var table = TableChecksum(name: String(rows.prefix { $0 != " " }))
+            guard try database.hasTable(table.name) else { continue }
+            // A sum does not depend on the order of the rows.
+            try database.each("SELECT * FROM \(rows)", []) { table.checksum &+= UInt64($0.checksum) }
+            result.tables.append(table)
+        }
+        try addRuns(to: &result, database)
+        return result
+    }
+
+    private func addRuns(to result: inout GetChecksumsResponse, _ database: StateDatabase) throws(StorageError) {
+        let rows = try database.prepare(
+            """
+            SELECT run, namespace, workflow_id, run_id, status != 1 AND due_ms IS NULL, closed_ms, length(state),
+            state, type, status, event_count, history_bytes FROM run_states WHERE run > ? ORDER BY run
+            """, [.integer(Int64(clamping: after.rawValue))])
+        defer { rows.reset() }
+        var (count, byteCount, nameByteCount) = (0, 0, 0)
+        while result.lastIndex == 0, try rows.step() {
+            let index = LogIndex(rows.number(0))
+            (count, byteCount) = (count + 1, byteCount + Int(rows.integer(6)))
+            if let space = namespaces[RunSection(clamping: rows.integer(1)).namespace],
+                rows.integer(4) == 0 || rows.integer(5) >= space.expiry
+            {
+                var run = RunChecksum(
+                    index: index, namespaceName: space.name, workflowID: rows.text(2), uuid: rows.text(3),
+                    state: rows.checksum)
+                let sql = "SELECT events FROM run_events WHERE run = ? ORDER BY first_event"
+                try database.each(sql, [.number(index.rawValue)]) { row in
+                    let events = row.bytes(0)
+                    run.history = StateFiles.checksumOf(events, continuing: run.history)
+                    byteCount += events.count
+                }
+                nameByteCount += space.name.utf8.count + run.workflowID.utf8.count + run.uuid.utf8.count
+                result.runs.append(run)
+            }
+            if count >= Self.verifiedRunCountMax || byteCount >= Self.verifiedByteCountMax
+                || nameByteCount >= Self.verifiedNameByteCountMax
+            {
+                result.lastIndex = index
+            }
+        }
+    }
+}
+
+extension EngineMachine {
+    package func checksums(after index: LogIndex)
+        -> @Sendable (StateDatabase) throws(StorageError) -> GetChecksumsResponse
+    {
+        { [part = StateChecksums(of: engine, after: index)] database throws(StorageError) in
+            try part.compute(in: database)
+        }
+    }
+}

@@ -1,0 +1,41 @@
+import RaftoralBase
+import RaftoralRaft
+import RaftoralStorage
+import RaftoralTemporalMessages
+import XCTest
+
+@testable import RaftoralEngine
+@testable import RaftoralWorkflows
+
+final class StoreUpkeepTests: XCTestCase {
+    func test_aStoreKeepsFormat5BelowLevel8() {
+        for (level, version): (UInt32, Int64) in [(7, 5), (8, 6)] {
+            let machine = EngineMachine(group: 1, features: [], limits: WorkflowLimits())
+            var random = SeededRandom(seed: 1)
+            machine.begin(level: level, milliseconds: 1, random: &random)
+            var batch = StateBatch(
+                head: StateHead(metadata: .init(index: 1, term: 1, confState: ConfState()), digest: 0))
+            machine.fill(&batch)
+            XCTAssertEqual(batch.schemaVersion, version)
+        }
+    }
+
+    func test_aFrozenFileStaysAsItIsUntilItThaws() throws {
+        let group = try makeGroup()
+        var result: Result<FrozenStore, StorageError>?
+        group.store.freeze { result = $0 }
+        let frozen = try XCTUnwrap(result).get()
+        func checksum() throws -> UInt32 { try StateFiles.measure(group.store.path, disk: group.disk).checksum }
+        let before = try checksum()
+        group.propose(.registerNamespace(.init(record: NamespaceRecord(name: "later")))) { _ in }
+        group.commit()
+        group.save()
+        XCTAssertEqual(try group.number("SELECT count(*) FROM namespaces WHERE name = 'later'"), 1)
+        XCTAssertEqual(try checksum(), before)
+        XCTAssertNil(frozen.failure)
+        group.store.thaw(all: true)
+        group.commit()
+        XCTAssertNotEqual(try checksum(), before)
+        XCTAssertNotNil(frozen.failure)
+    }
+}

@@ -9,6 +9,7 @@ import sqlite3
 import grpc
 import pytest
 import raftoral_pb2 as pb
+import stored_features
 import stored_runs
 from nodes import PATIENCE, failure, fibonacci, free_port, json_payload, wait_for_voters
 from releases import RELEASES, read_json, unpack
@@ -181,16 +182,27 @@ def test_what_the_first_release_has_stored_opens_whole(processes, stored, node):
     assert refused.code() == grpc.StatusCode.ALREADY_EXISTS
 
 
-@pytest.mark.parametrize("form", ["killed", "stopped", "backup"])
-@pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/expected.json.gz")))
-def test_official_workers_finish_the_workflows_that_a_release_has_stored(processes, release, form):
-    folder, port = RELEASES / release, free_port()
-    if form == "backup":
+def open_stored(processes, folder, form):
+    port = free_port()
+    if form.endswith("backup"):
         code, out, err = processes.run(
-            "restore", "--from", folder / "backup.sqlite", "--data-dir", "data", "--address", f"127.0.0.1:{port}")
+            "restore", "--from", folder / f"{form}.sqlite", "--data-dir", "data", "--address", f"127.0.0.1:{port}")
     else:
         unpack(folder / f"{form}.tar.gz", processes.directory)
         code, out, err = processes.run("log", "verify", "data")
     assert code == 0, out + err
-    node = processes.node("--data-dir", "data", port=port).wait_until_running()
-    asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, node, read_json(folder / "expected.json.gz")), PATIENCE))
+    return processes.node("--data-dir", "data", port=port).wait_until_running()
+
+
+@pytest.mark.parametrize("form", ["killed", "stopped", "backup"])
+@pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/expected.json.gz")))
+def test_official_workers_finish_the_workflows_that_a_release_has_stored(processes, release, form):
+    node, expected = open_stored(processes, RELEASES / release, form), read_json(RELEASES / release / "expected.json.gz")
+    asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, node, expected), PATIENCE))
+
+
+@pytest.mark.parametrize("form", ["features-killed", "features-backup"])
+@pytest.mark.parametrize("release", sorted(path.parent.name for path in RELEASES.glob("*/features-expected.json.gz")))
+def test_the_features_that_a_release_has_stored_continue(processes, release, form):
+    node, expected = open_stored(processes, RELEASES / release, form), read_json(RELEASES / release / "features-expected.json.gz")
+    asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, node, expected), PATIENCE))

@@ -1,6 +1,7 @@
 import Foundation
 import RaftoralBase
 import RaftoralEngine
+import RaftoralFeatures
 import RaftoralTemporalMessages
 import RaftoralTransport
 import RaftoralMessages
@@ -39,7 +40,14 @@ final class ReleasedLogTests: XCTestCase {
 
     /// Applies the entries to an empty machine. An answer may have more fields than the recorded one.
     private func differences(in entries: [RecordedEntry]) throws -> [String] {
-        let machine = EngineMachine(group: .firstWorkflows, features: Bench.features, limits: WorkflowLimits())
+        let features: [any Feature.Type] = [
+            NamespaceManagement.self, QueueManagement.self, StandaloneActivities.self, WorkerDeployments.self,
+            Batches.self, Nexus.self, Outside.self, Schedules.self,
+        ]
+        // This machine has no store, so all runs must fit into its cache.
+        var limits = WorkflowLimits()
+        limits.cacheByteCountMax = 1 << 40
+        let machine = EngineMachine(group: .firstWorkflows, features: features + Bench.features, limits: limits)
         return try entries.flatMap { entry in
             let envelope = try ProposalEnvelope(decoding: Array(entry.data))
             let applied = AppliedEntry(

@@ -43,9 +43,8 @@ def timer(name, after=CENTURY):
 
 
 def child(name, **attributes):
-    return command(
-        "start_child_workflow_execution", workflow_id=name, workflow_type={"name": "Child"}, task_queue={"name": name},
-        workflow_task_timeout=span(120), **attributes)
+    attributes = {"workflow_type": {"name": "Child"}, "task_queue": {"name": name}, **attributes}
+    return command("start_child_workflow_execution", workflow_id=name, workflow_task_timeout=span(120), **attributes)
 
 
 def upsert(**values):
@@ -85,13 +84,13 @@ def reject(update):
 class Run:
     """The newest run of a workflow id. Its task queue has the same name. A call returns its answer or its error."""
 
-    def __init__(self, recorder, name):
-        self.recorder, self.name = recorder, name
+    def __init__(self, recorder, name, namespace="default"):
+        self.recorder, self.name, self.namespace = recorder, name, namespace
         self.execution = {"workflow_id": name}
         self.sticky = {"worker_task_queue": {"name": f"{name}-sticky", "kind": 2}, "schedule_to_start_timeout": SOON}
 
     def call(self, method, **fields):
-        return self.recorder.call(TEMPORAL, method, **fields)
+        return self.recorder.call(TEMPORAL, method, **{"namespace": self.namespace, **fields})
 
     def start_request(self, **fields):
         return {
@@ -129,6 +128,13 @@ class Run:
 
     def terminate(self):
         return self.call("TerminateWorkflowExecution", workflow_execution=self.execution, reason="enough")
+
+    def delete(self):
+        return self.call("DeleteWorkflowExecution", workflow_execution=self.execution)
+
+    def reset(self, event, **fields):
+        fields = {"workflow_execution": self.execution, "request_id": "reset", **fields}
+        return self.call("ResetWorkflowExecution", workflow_task_finish_event_id=event, **fields)
 
     def poll(self, queue=None):
         task = self.call("PollWorkflowTaskQueue", task_queue=queue or {"name": self.name}, identity="worker")
@@ -170,4 +176,4 @@ class Run:
         return self.call(method, workflow_id=self.name, activity_id=activity_id, **fields)
 
     def describe(self):
-        return self.recorder.ask(TEMPORAL, "DescribeWorkflowExecution", execution=self.execution)
+        return self.recorder.ask(TEMPORAL, "DescribeWorkflowExecution", namespace=self.namespace, execution=self.execution)

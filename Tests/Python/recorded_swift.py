@@ -4,7 +4,8 @@ import json
 
 import raftoral_pb2 as pb
 from nodes import json_payload, wait_for
-from releases import RAFT, SWIFT, TEMPORAL, VARIABLES
+from public_api import encoded
+from releases import RAFT, RULES_LEVEL, SWIFT, TEMPORAL, VARIABLES
 
 CENTURY_MS = 3_153_600_000_000
 
@@ -126,3 +127,29 @@ def messages(recorder, prefix):
     waiting(recorder, prefix + "cancelled")
     recorder.call(SWIFT, "CancelWorkflow", workflow_id=prefix + "cancelled", reason="not needed")
     recorder.ask(SWIFT, "GetWorkflowResult", workflow_id=prefix + "cancelled")
+
+
+def chains(recorder, prefix):
+    """From protocol level 7 on: options, continue-as-new, messages to other workflows, and what an owner reports."""
+    name = prefix + "chain"
+    run = waiting(recorder, name)
+    own, index = {"run_id": run.run_id, "epoch": run.epoch}, int(run.run_id.split("-")[1])
+    other = {**own, "workflow_id": name + "-child", "input": json_payload("1")}
+    child = {"task_queue": name, "type": "work", "parent_end": pb.PARENT_END_ABANDON}
+    propose(recorder, delegation={**other, **child, "position": 10, "key": "child"})
+    propose(recorder, delegation={**other, "position": 11, "key": "hello", "is_signal": True})
+    events = recorder.ask(TEMPORAL, "DescribeWorkflowExecution", execution={"workflow_id": name}).workflow_execution_info
+    trouble = encoded(46, encoded(1, index) + encoded(2, run.epoch) + encoded(3, encoded(1, 3) + encoded(8, b"step")))
+    park = encoded(31, encoded(1, index) + encoded(2, events.history_length))
+    # A new leader may repeat the last two, which have brought the cluster to this level.
+    for command in (trouble, park, encoded(22, b""), encoded(25, encoded(1, RULES_LEVEL))):
+        propose(recorder, execution={"command": command})
+    following = {"workflow_type": "fibonacci", "version": 1, "input": json_payload('{"n": 3}')}
+    propose(recorder, end={**own, "status": pb.COMPLETED, "next": following})
+    recorder.ask(SWIFT, "GetWorkflowResult", workflow_id=name)
+    for options in ({"id_reuse": pb.ID_REUSE_REJECT}, {"delay_milliseconds": CENTURY_MS, "memo": {"a": json_payload("1")}}):
+        recorder.call(SWIFT, "StartWorkflow", workflow_id=name, options=options, **following)
+    recorder.call(SWIFT, "SignalWorkflow", workflow_id=name, name="without a value")
+
+
+SCENARIOS = [variables, workflows, commands_of_runtimes, messages, chains]

@@ -269,7 +269,6 @@ def failed_tasks(recorder):
     too_large = Run(recorder, "message too large")
     too_large.start()
     too_large.fail_task(too_large.poll(), cause="GRPC_MESSAGE_TOO_LARGE")
-    too_large.step(finish())
 
 
 @scenario
@@ -278,15 +277,15 @@ def sticky_queues(recorder):
     run.start()
     task = run.poll()
     run.signal()
-    run.complete(task, return_new_workflow_task=True)
-    run.step(return_new_workflow_task=True, force_create_new_workflow_task=True)
+    task = run.complete(task, return_new_workflow_task=True).workflow_task
+    run.complete(task, force_create_new_workflow_task=True)
     sticky = {"sticky_attributes": run.sticky}
     task = run.step(return_new_workflow_task=True, force_create_new_workflow_task=True, **sticky).workflow_task
     run.complete(task, timer("1", span(0.5)), **sticky)
     run.complete(run.poll(run.sticky["worker_task_queue"]), timer("2", span(0.1)), timer("3", span(0.6)), **sticky)
     # The task of the first timer waits longer than the worker has asked for.
     let_pass(recorder, 0.6)
-    run.complete(run.poll(run.sticky["worker_task_queue"]), **sticky)
+    run.step(**sticky)
     run.call("ResetStickyTaskQueue", execution=run.execution)
     run.signal()
     run.step(finish())
@@ -324,6 +323,7 @@ def equivalent_ids(recorder):
         run = Run(recorder, f"equivalent {kind}")
         run.start()
         run.step(*map(make, TWINS))
+        run.signal()
         run.step(make(TWINS[0]))
         run.signal()
         run.step(command("cancel_timer", timer_id=TWINS[1]) if make is timer else make(TWINS[1]))
@@ -424,7 +424,9 @@ def updates_that_break_their_task(recorder):
         run = Run(recorder, f"update with {name}").begin()
         run.update("1")
         run.step(*commands, messages=[accept("1")])
-        run.step(messages=[accept("1"), respond("1")])
+        task = run.poll()
+        run.complete(task, messages=[accept("1"), respond("1")])
+        run.complete(task)
     run = Run(recorder, "update with a failed task").begin()
     run.update("1")
     run.fail_task(run.poll())
@@ -570,7 +572,6 @@ def activity_controls(recorder):
             run.control(method, "1", jitter=CENTURY)
         else:
             run.call(method, execution=run.execution, id="1", jitter=CENTURY)
-        run.heartbeat(run.poll_activity())
     run = Run(recorder, "controlled").begin(activity("1", retry_policy=NEVER_AGAIN))
     task = run.poll_activity()
     for method in ("PauseActivityExecution", "ResetActivityExecution"):

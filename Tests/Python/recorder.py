@@ -6,9 +6,8 @@ import struct
 
 import grpc
 import raftoral_pb2 as pb
-from google.protobuf.empty_pb2 import Empty
-from google.protobuf.unknown_fields import UnknownFieldSet
 from releases import Caller
+from wire_fields import decode
 
 ENVELOPE = struct.Struct("<BqQQQ")
 # The commands that a method proposes: names of `WorkflowCommand`, numbers of `ExecutionCommand`.
@@ -24,16 +23,19 @@ COMMANDS = {
     "AddSearchAttributes": {14}, "RemoveSearchAttributes": {14}, "UpdateWorkflowExecution": {15},
     "ResetWorkflowExecution": {16}, "PauseActivityExecution": {17}, "UnpauseActivityExecution": {18},
     "UnpauseActivity": {18}, "ResetActivityExecution": {19}, "ResetActivity": {19}, "UpdateActivityExecutionOptions": {20},
-    "ResetStickyTaskQueue": {24},
+    "ResetStickyTaskQueue": {24}, "RegisterNamespace": {27}, "UpdateNamespace": {28}, "DeprecateNamespace": {28},
+    "DeleteNamespace": {29}, "DeleteWorkflowExecution": {30}, "CreateSchedule": {32}, "UpdateSchedule": {33}, "PatchSchedule": {34},
+    "DeleteSchedule": {35}, "SetLimit": {40}, "UpdateTaskQueueConfig": {40}, "StartBatchOperation": {43}, "StopBatchOperation": {45},
+    "UpdateWorkflowExecutionOptions": {61}, "StartActivityExecution": {70}, "RequestCancelActivityExecution": {71},
+    "TerminateActivityExecution": {72}, "DeleteActivityExecution": {73}, "CreateNexusEndpoint": {80}, "DeleteNexusEndpoint": {81},
+    "RespondNexusTaskCompleted": {82}, "PauseWorkflowExecution": {95}, "UnpauseWorkflowExecution": {96},
+    "StartNexusOperationExecution": {110}, "RequestCancelNexusOperationExecution": {111},
+    "TerminateNexusOperationExecution": {112}, "DeleteNexusOperationExecution": {113},
 }
 RESULT_FIELDS = (
     "run_id", "started", "revision", "swapped", "existed", "success", "reset_history_event_id", "cancel_requested",
     "activity_paused", "activity_reset",
 )
-
-
-def wire_fields(data):
-    return {field.field_number: field.data for field in UnknownFieldSet(Empty.FromString(data))}
 
 
 def wire_field(number, data):
@@ -43,8 +45,8 @@ def wire_field(number, data):
 
 
 def token_text(task):
-    fields = wire_fields(task.task_token)
-    return "/".join(str(fields[number]) for number in (1, 2, 3)) if fields else ""
+    fields = decode(task.task_token)
+    return "/".join(str(fields[number][0]) for number in (1, 2, 3)) if fields else ""
 
 
 def result_fields(answer):
@@ -89,23 +91,22 @@ def log_entries(folder):
 
 def command_kind(entry):
     command = pb.WorkflowCommand.FromString(entry[ENVELOPE.size:])
-    return min(wire_fields(command.execution.command)) if command.HasField("execution") else command.WhichOneof("command")
+    return min(decode(command.execution.command)) if command.HasField("execution") else command.WhichOneof("command")
 
 
-def bootstrap_entries(backup):
+def bootstrap_entries(backup, level):
     """Entries that give an empty machine the state with which a bootstrap begins, as an upgrade from 0.1.0 does."""
     file = sqlite3.connect(backup)
     [(machine,)] = file.execute("SELECT machine FROM head")
     file.close()
-    if not machine:
-        return []
     assert machine[0] < 128
     settings = pb.WorkflowCommand(settings={"settings": machine[1:1 + machine[0]]})
     adoption = pb.WorkflowCommand(execution={"command": wire_field(22, b"")})
+    rules = pb.WorkflowCommand(execution={"command": wire_field(25, bytes([8, level]))})
     other_node = 1 << 40
     return [
         {"index": 1, "data": encoded(ENVELOPE.pack(1, 0, other_node, 1, sequence) + command.SerializeToString())}
-        for sequence, command in enumerate([settings, adoption], 1)
+        for sequence, command in enumerate([settings, adoption, rules], 1)
     ]
 
 
@@ -124,7 +125,7 @@ class Recorder:
     def connect(self, node):
         self.node, self.caller = node, Caller(node)
 
-    def call(self, service, method, proposes=None, **fields):
+    def call(self, service, method, /, proposes=None, **fields):
         """The answer, or the error."""
         before = self.node.group().last_index
         answer = self.caller.call(f"{service}.{method}", Caller.request(f"{service}.{method}", **fields))

@@ -20,11 +20,14 @@ OPERATOR = "temporal.api.operatorservice.v1.OperatorService"
 SWIFT, VARIABLES, RAFT = "raftoral.WorkflowService", "raftoral.VariableService", "raftoral.RaftService"
 # The first protocol level with Temporal workflows.
 TEMPORAL_LEVEL = 4
+# The first one that is part of the replicated state.
+RULES_LEVEL = 7
 
 # Of a longer text or payload a record has the hash.
 RECORDED_LENGTH_MAX = 200
-# 0.2.0 counts the start delay into the duration. Each start of a node gives a running Swift workflow a new epoch.
-NOT_COMPARED = {"execution_duration", "epoch"}
+# 0.2.0 counts the start delay into the duration. Each start of a node gives a running Swift workflow a new epoch. An entry
+# that a new leader proposes for an old deadline counts as a transition, also if it finds nothing to do.
+NOT_COMPARED = {"execution_duration", "epoch", "state_transition_count"}
 # Their absence says something about a run, so a later version may not add them.
 NEVER_ADDED = {
     "cancel_requested", "cause", "checkpoints", "close_time", "found", "heartbeat_details", "last_failure",

@@ -4,7 +4,9 @@ Tests/LegacyTests/ReleasedLogTests.swift compares the results of the same entrie
 import base64
 
 import pytest
+from recorder import command_kind
 from releases import RELEASES, Caller, differences, read_json, unpack
+from replayed_rows import changed_rows, replay
 
 LOGS = sorted(str(path.parent.relative_to(RELEASES)) for path in RELEASES.glob("*/*/views.json.gz"))
 
@@ -42,6 +44,22 @@ def test_a_released_log_leads_to_what_its_callers_saw(processes, log):
             for difference in differences(ask(view), view["answer"])
         ]
     assert not found, f"{len(found)} differences:\n" + "\n".join(found[:40])
+
+
+@pytest.mark.parametrize("log", [log for log in LOGS if (RELEASES / log / "rows.json.gz").exists()])
+def test_a_released_log_leads_to_the_same_state_and_events_byte_for_byte(processes, log):
+    found = list(changed_rows(replay(processes, RELEASES / log), read_json(RELEASES / log / "rows.json.gz")))
+    assert not found, f"{len(found)} differences; a change of `apply` needs a rule:\n" + "\n".join(found[:40])
+
+
+@pytest.mark.parametrize("release", sorted({log.split("/")[0] for log in LOGS} - {"8b00aee", "343bc61"}))
+def test_the_logs_of_a_release_have_each_of_its_commands(release):
+    """The first two releases have no list. Only the logs of new clusters count, because all their entries have the level."""
+    entries = [entry for log in ("log", "features-log") for entry in read_json(RELEASES / release / log / "entries.json.gz")]
+    recorded = {command_kind(base64.b64decode(entry["data"])) for entry in entries if entry["index"] > 1}
+    commands = read_json(RELEASES / release / "commands.json.gz")
+    assert [name for name, kind in commands.items() if kind not in recorded] == []
+    assert recorded == set(commands.values())
 
 
 def test_every_release_has_a_recorded_log():

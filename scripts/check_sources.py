@@ -19,13 +19,15 @@ from check_docs import BANNED, files, line_of, prose
 
 LINE_COUNT_MAX = {"Sources": 500, "CSystemShims": 500, "Tests": 800}
 REPLACED_NAMES = re.compile(r"\b(?:heir|giveBack|letGo|Prelude|PlantedBugs|[A-Z]\w+(?:Desk|Utils|Helpers))\b")
-# The libraries of Package.swift, without the simulator. `Raftoral` adds the types that PublicNames.swift names.
+# The libraries of Package.swift, without the simulator. `Raftoral` adds the types that PublicNames.swift names, and those of
+# their properties.
 PUBLIC_MODULES = {"Raftoral", "Testing", "Tracing", "Lifecycle"}
 PUBLIC_LIST = "docs/public-api.txt"
 COMMENT = re.compile(r"(?:^|[ \t])(?://|# ).*", re.MULTILINE)
 MODIFIERS = r"(?:(?:@\w+(?:\([^)\n]*\))?|[a-z]+(?:\(\w+\))?) )*?"
 SCOPE = re.compile(rf"{MODIFIERS}(class|struct|enum|actor|protocol|extension) ([A-Z][\w.]*)")
 MEMBER = re.compile(rf"{MODIFIERS}(func|var|let|init|subscript|typealias|associatedtype|case)\b ?(\w*)")
+PROPERTY = re.compile(r"\b(?:var|let) \w+: (.*)")
 
 
 def declarations(code: str) -> Iterator[tuple[list[str], str, str, bool]]:
@@ -113,17 +115,27 @@ class Sources:
 
     def public_api(self) -> list[str]:
         names = self.swift.get(Path("Sources/Raftoral/PublicNames.swift"), "")
-        exported = set(re.findall(r"\bRaftoral\w+\.(\w+)", names))
-        lines = set()
+        waiting = set(re.findall(r"\bRaftoral\w+\.(\w+)", names))
+        lines_by_name: dict[str, set[str]] = {}
         for path, code in self.swift.items():
-            if path.parts[0] != "Sources":
+            if path.parts[0] != "Sources" or path.parts[1] == "Simulator":
                 continue
             for outer, name, text, is_public in declarations(code):
                 top = [*outer, name][0].split(".")[0]
                 # The coding of generated messages is public only so that the compiler can specialize it.
                 is_coding = path not in self.written and re.search(r"\bRaw\b|protobufName|decoding|encoded\(|FieldWriter", text)
-                if is_public and not is_coding and (path.parts[1] in PUBLIC_MODULES or top in exported):
-                    lines.add(f"{'.'.join(outer) or name}: {re.sub(r' = Raftoral[A-Za-z.]+$', '', text)}")
+                if is_public and not is_coding:
+                    line = f"{'.'.join(outer) or name}: {re.sub(r' = Raftoral[A-Za-z.]+$', '', text)}"
+                    lines_by_name.setdefault(top, set()).add(line)
+                    if path.parts[1] in PUBLIC_MODULES:
+                        waiting.add(top)
+        # A program uses the members of a property's type without naming that type, as in `node.role == .leader`.
+        lines: set[str] = set()
+        while waiting:
+            for line in lines_by_name.pop(waiting.pop(), ()):
+                lines.add(line)
+                if typed := PROPERTY.search(line):
+                    waiting.update(re.findall(r"(?<![.\w])[A-Z]\w+", typed[1]))
         return sorted(lines)
 
     def changed_api(self) -> Iterator[str]:

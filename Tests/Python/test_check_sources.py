@@ -30,6 +30,12 @@ def test_sound_sources_pass(tmp_path):
     assert check(tmp_path, SOUND) == (0, "")
 
 
+def test_the_type_of_a_public_property_is_public_api(tmp_path):
+    types = "public enum Hand {\n    case hour\n}\npublic enum Gear {\n    case small\n}\n"
+    _, printed = check(tmp_path, SOUND | {CLOCK: SOUND[CLOCK].replace("func tick() {}", "public var hands: [Hand] { [] }") + types})
+    assert "'Clock: var hands: [Hand]' is new" in printed and "'Hand: case hour' is new" in printed and "Gear" not in printed
+
+
 @pytest.mark.parametrize(
     ("name", "old", "new", "message"),
     [

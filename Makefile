@@ -23,7 +23,7 @@ SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
-.PHONY: fuzz public-api quick
+.PHONY: everything fuzz public-api quick
 .PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
@@ -102,6 +102,10 @@ kills-orders: deps ## ORDERS=10000 Swift workflows while nodes are killed KILLS=
 	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product order-service)
 	@RAFTORAL_ORDERS=$(or $(ORDERS),10000) RAFTORAL_ORDER_KILLS=$(or $(KILLS),100) RAFTORAL=$(BUILT)/raftoral \
 		$$(scripts/venv.sh) -m pytest -q Tests/Python/test_order_kills.py
+
+everything: build ## all features at once for SECONDS=150, while nodes are killed, replaced and restored
+	@RAFTORAL_EVERYTHING_SECONDS=$(or $(SECONDS),150) $(if $(SEED),RAFTORAL_SEED=$(SEED)) RAFTORAL=$(BUILT)/raftoral \
+		$$(scripts/venv.sh) -m pytest -q -s --show-capture=no Tests/Python/test_everything.py
 
 polls-temporal: build ## POLLS=10000 polls each by Go and Python clients on one connection
 	@scripts/deps.sh golang-go golang-google-grpc-dev

@@ -27,6 +27,8 @@ simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed; }
 kills() { make crash; }
 churn() { make churn; }
 temporal() { make kills-temporal && make kills-deploy && make polls-temporal && make kills-orders; }
+# Each run has another seed.
+everything() { make everything && make everything && make everything; }
 # Temporal's Web UI in Chromium. For a server that can pause workflows it has the button to cancel in a menu, where the check misses it.
 ui() {
     local folder python
@@ -47,7 +49,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions examples simulate kills churn temporal ui address thread benchmarks soak)
+all=(dist packages cluster versions examples simulate kills churn temporal everything ui address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -1,0 +1,131 @@
+"""The nodes of test_everything.py, and what happens to them. The methods that block run in a thread."""
+
+import asyncio
+import collections
+import shutil
+import signal
+import time
+
+import raftoral_pb2 as pb
+from everything_calls import TRANSIENT
+from nodes import PATIENCE, leader_and_followers, wait_for, wait_for_voters
+from store_checks import back_up
+from stored_runs import command
+
+FLAGS = ("--memory", "256MiB", "--min-retention", "1s", "--discovery-timeout", 300)
+ALL = range(3)
+
+
+class Cluster:
+    def __init__(self, processes, chance):
+        self.processes, self.chance = processes, chance
+        self.nodes, self.stopped = [None for _ in ALL], set()
+        self.fault_counts, self.restore_count = collections.Counter(), 0
+        self.start([0], "--bootstrap")
+        self.join(ALL[1:], self.nodes[0])
+
+    @property
+    def dead(self):
+        """The nodes that have ended by themselves."""
+        return [node for node in self.nodes if not node.is_running and node not in self.stopped]
+
+    def start(self, places, *flags):
+        for place in places:
+            port = self.nodes[place] and self.nodes[place].port
+            self.nodes[place] = self.processes.node("--data-dir", f"node-{place}", *FLAGS, *flags, port=port)
+        for place in places:
+            self.nodes[place].wait_until_running()
+
+    def join(self, places, member):
+        self.start(places, "--peers", member.address)
+        wait_for_voters(member, len(ALL))
+
+    def stop(self, places, how=signal.SIGKILL):
+        nodes = [self.nodes[place] for place in places]
+        for node in nodes:
+            assert node.is_running, node.err.text[-2000:]
+            self.stopped.add(node)
+            node.send(how)
+        for node in nodes:
+            assert node.wait() in (0, -signal.SIGKILL), node.err.text[-2000:]
+            node.end()
+
+    def destroy(self, places):
+        self.stop(places)
+        for place in places:
+            shutil.rmtree(self.processes.directory / f"node-{place}")
+
+    def restart(self, places, how):
+        self.stop(places, how)
+        time.sleep(self.chance.random())
+        self.start(places)
+
+    # Faults
+
+    def kill(self, place):
+        self.restart([place], signal.SIGKILL)
+
+    def kill_all(self, _):
+        self.restart(ALL, signal.SIGKILL)
+
+    def shut_down(self, place):
+        self.restart([place], signal.SIGTERM)
+
+    def freeze(self, place):
+        self.nodes[place].send(signal.SIGSTOP)
+        time.sleep(self.chance.uniform(0.5, 4))
+        self.nodes[place].send(signal.SIGCONT)
+
+    def replace(self, place):
+        other, old = self.nodes[place - 1], self.nodes[place].status().node_id
+        self.destroy([place])
+        wait_for("the node is removed", lambda: self.processes.run("cluster", "remove", old, "--address", other.address)[0] == 0)
+        self.join([place], other)
+
+    def restore(self, place):
+        """Leaves a cluster of one node. The workers keep running, and have cached what is lost."""
+        backup = back_up(self.processes, self.nodes[place])
+        time.sleep(2)
+        self.destroy(ALL)
+        command(self.processes, self.nodes[0], "restore", "--from", backup, "--data-dir", "node-0")
+        # Attempts of the lost time still begin on workers for a moment.
+        time.sleep(1)
+        self.restore_count += 1
+        self.start([0])
+
+    async def mistreat(self, calls, seconds):
+        begin = time.monotonic()
+        planned = [(begin + seconds / 4, self.replace), (begin + seconds / 2, self.restore)]
+        while time.monotonic() < begin + seconds or planned:
+            await asyncio.sleep(self.chance.uniform(2, 7))
+            leader, _ = await asyncio.to_thread(leader_and_followers, self.nodes)
+            place = self.chance.choice([self.nodes.index(leader), self.chance.choice(ALL)])
+            fault = self.chance.choice([self.kill, self.kill, self.shut_down, self.freeze, self.kill_all])
+            if planned and time.monotonic() > planned[0][0]:
+                _, fault = planned.pop(0)
+            self.fault_counts[fault.__name__] += 1
+            if fault == self.restore:
+                async with calls.held():
+                    await asyncio.to_thread(fault, place)
+                await asyncio.to_thread(self.join, ALL[1:], self.nodes[0])
+            else:
+                await asyncio.to_thread(fault, place)
+
+    # Eviction
+
+    async def add_ballast(self, calls):
+        """Variables take most of the cache, and three large runs can take the rest."""
+        for number in range(20):
+            self.nodes[0].variables.Put(pb.PutRequest(key=f"ballast-{number}", value=bytes(1_000_000)), timeout=PATIENCE)
+        for number in range(3):
+            await calls.start("Ballast", f"ballast-{number}", "b" * 1_800_000, queue="nobody", retry_policy={"maximum_attempts": 2})
+
+    async def keep_evicting(self, calls):
+        """The first node keeps its cache, so that the replicas differ in what they have in memory."""
+        while True:
+            place = self.chance.choice(ALL[1:])
+            # A count waits until the store has all changed runs.
+            await calls.call("CountWorkflowExecutions", TRANSIENT, at=place)
+            for number in range(3):
+                await calls.call("DescribeWorkflowExecution", TRANSIENT, at=place, execution={"workflow_id": f"ballast-{number}"})
+            await asyncio.sleep(0.7)

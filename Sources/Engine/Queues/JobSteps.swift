@@ -65,7 +65,7 @@ extension ExecutionMachine {
         guard !step.newestRunID.isEmpty, case .workflow(let id, "") = Target(command) else { return }
         let newest = try find(.init(workflowID: id))
         guard newest.state.runID != step.newestRunID else { return }
-        // This ends the chain, which could otherwise stay ahead of the job for ever.
+        // This ends the chain, which could otherwise stay ahead of the job indefinitely.
         if case .delete = command, newest.state.firstRunID == step.firstRunID { _ = try perform(command, &change) }
         throw .outdated
     }

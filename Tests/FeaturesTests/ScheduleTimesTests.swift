@@ -15,10 +15,12 @@ func systemZone(_ name: String) throws -> TimeZoneRules {
 }
 
 final class ScheduleTimesTests: XCTestCase {
-    private func times(_ spec: Temporal.ScheduleSpec, after start: String, count: Int) throws -> [String] {
+    private func times(_ spec: Temporal.ScheduleSpec, after start: String, count: Int, _ rules: Rules = .newest) throws
+        -> [String]
+    {
         let spec = try spec.canonical()
         let zones = spec.timezoneName.isEmpty ? [:] : [spec.timezoneName: try systemZone(spec.timezoneName)]
-        var times = ScheduleTimes(spec, zones: zones)
+        var times = ScheduleTimes(spec, zones: zones, rules: rules)
         return times.list(after: seconds(start + ":00Z"), count: count).times.map {
             String(CivilDate.text(seconds: $0.seconds).dropLast(4))
         }
@@ -36,18 +38,53 @@ final class ScheduleTimesTests: XCTestCase {
             ("@every 1d/90m", ["2026-12-27T01:30", "2026-12-28T01:30"]),
             ("CRON_TZ=Asia/Kolkata 0 9 1 * *", ["2027-01-01T03:30", "2027-02-01T03:30"]),
             // The hour is skipped on that day in each year.
-            ("TZ=Europe/Berlin 30 2 25-31 3 SUN", []),
+            ("TZ=Europe/Berlin 30 2 25-31 3 SUN", ["2027-03-28T01:00", "2028-03-26T01:00"]),
+            ("0 9 L 2 *", ["2027-02-28T09:00", "2028-02-29T09:00"]),
+            ("0 9 15,L 4 *", ["2027-04-15T09:00", "2027-04-30T09:00"]),
+            ("0 9 L * SUN", ["2027-01-31T09:00", "2027-02-28T09:00"]),
+            ("0 9 L 2 * 2096,2100", ["2096-02-29T09:00", "2100-02-28T09:00"]),
         ]
         for (text, expected) in cases {
             XCTAssertEqual(try times(.init(cronString: [text]), after: "2026-12-26T09:00", count: 2), expected, text)
         }
     }
 
-    func test_aSkippedTimeDoesNotHappenAndARepeatedOneHappensTwice() throws {
+    func test_aTimeWithAFixedHourHappensOnceOnEachDay() throws {
+        let (start, end) = (seconds("2025-01-01T00:00:00Z"), seconds("2026-01-01T00:00:00Z"))
+        for name in ["Europe/Berlin", "America/New_York", "America/Santiago", "Africa/Cairo", "Australia/Lord_Howe"] {
+            let zones = [name: try systemZone(name)]
+            for fields in ["0 0", "30 1", "15 2", "30 23"] {
+                let text = "TZ=\(name) \(fields) * * *"
+                var times = ScheduleTimes(try Temporal.ScheduleSpec(cronString: [text]).canonical(), zones: zones)
+                let found = times.list(after: start, through: end, count: .max).times.map(\.milliseconds)
+                XCTAssertEqual(found.count, 365, text)
+                let cron = try XCTUnwrap(CronSchedule(text, zones: zones))
+                for (one, next) in zip(found, found.dropFirst()) {
+                    XCTAssertTrue((82_800_000...90_000_000).contains(next - one), text)
+                    // The run ends while the hour is repeated.
+                    XCTAssertEqual(cron.next(after: one + 3_000_000), next, text)
+                }
+            }
+        }
+    }
+
+    func test_aChangeOfClocksLeavesHourlyTimesAndExclusionsAsTheyAre() throws {
+        var spec = Temporal.ScheduleSpec(cronString: ["30 * * * *"], timezoneName: "America/New_York")
+        XCTAssertEqual(try times(spec, after: "2056-11-05T05:00", count: 2), ["2056-11-05T05:30", "2056-11-05T06:30"])
+        spec.cronString = ["30 2,3 * * *"]
+        for (hour, expected) in [("2", "2056-03-12T07:30"), ("9", "2056-03-12T07:00")] {
+            spec.excludeCalendar = [.init(minute: "30", hour: hour)]
+            XCTAssertEqual(try times(spec, after: "2056-03-12T00:00", count: 1), [expected])
+        }
+    }
+
+    func test_atLevel7ASkippedTimeDoesNotHappenAndARepeatedOneHappensTwice() throws {
         let spec = Temporal.ScheduleSpec(cronString: ["30 1,2 * * *"], timezoneName: "America/New_York")
-        XCTAssertEqual(try times(spec, after: "2056-03-12T00:00", count: 2), ["2056-03-12T06:30", "2056-03-13T05:30"])
         XCTAssertEqual(
-            try times(spec, after: "2056-11-05T00:00", count: 3),
+            try times(spec, after: "2056-03-12T00:00", count: 2, Rules(level: 7)),
+            ["2056-03-12T06:30", "2056-03-13T05:30"])
+        XCTAssertEqual(
+            try times(spec, after: "2056-11-05T00:00", count: 3, Rules(level: 7)),
             ["2056-11-05T05:30", "2056-11-05T06:30", "2056-11-05T07:30"])
     }
 
@@ -67,6 +104,10 @@ final class ScheduleTimesTests: XCTestCase {
                 "structured_calendar[0], year: 1999-1999"
             ),
             (.init(interval: [.init(interval: .init(nanos: 5))]), "interval[0]: the interval is shorter than 1 s"),
+            (
+                .init(structuredCalendar: [.init(hour: [.init(start: 22, end: 2)])]),
+                "structured_calendar[0], hour: 22-2 ends before"
+            ),
             (.init(jitter: .init(seconds: -1)), "jitter: it is negative"),
             (.init(cronString: many), "spec: it has more than 200"),
             (.init(excludeCalendar: Array(repeating: .init(), count: 1_001)), "spec: it excludes more than 1000"),
@@ -90,7 +131,7 @@ final class ScheduleTimesTests: XCTestCase {
                 dayOfMonth: one("*", "1-4", "*/2"), month: one("*", "4,10"), dayOfWeek: one("*", "0", "4-6"))
         }
         func matches(_ calendar: Temporal.StructuredCalendarSpec, _ time: Int64) -> Bool {
-            var (local, parts) = (Int(time + zone.period(at: time).offset), tm())
+            var (local, parts) = (Int(time), tm())
             gmtime_r(&local, &parts)
             let values = [parts.tm_sec, parts.tm_min, parts.tm_hour, parts.tm_mday, parts.tm_mon + 1, parts.tm_wday]
             let fields = [
@@ -102,7 +143,8 @@ final class ScheduleTimesTests: XCTestCase {
             }
         }
         var foundCount = 0
-        for round in 0..<40 {
+        for round in 0..<80 {
+            let rules = Rules(level: round < 40 ? 7 : 8)
             // Clocks change by half an hour on the first Sundays of April and October.
             let start = seconds(round % 2 == 0 ? "2027-04-02T00:00:00Z" : "2027-10-01T00:00:00Z")
             var included = calendar()
@@ -110,10 +152,18 @@ final class ScheduleTimesTests: XCTestCase {
             let spec = try Temporal.ScheduleSpec(
                 calendar: [included], excludeCalendar: [calendar()], timezoneName: zone.name
             ).canonical()
-            let expected = stride(from: start + 60, through: start + 3 * 86_400, by: 60).filter {
-                matches(spec.structuredCalendar[0], $0) && !matches(spec.excludeStructuredCalendar[0], $0)
+            let (isOnce, excluded) = (
+                rules.takesLocalTimesOnce && included.hour != "*", spec.excludeStructuredCalendar[0]
+            )
+            var latest = start + zone.period(at: start).offset
+            let expected = stride(from: start + 60, through: start + 3 * 86_400, by: 60).filter { time in
+                let local = time + zone.period(at: time).offset
+                let reached = stride(from: isOnce ? latest + 60 : local, through: local, by: 60)
+                latest = max(latest, local)
+                return reached.contains { matches(spec.structuredCalendar[0], $0) && !matches(excluded, $0) }
+                    && !matches(excluded, local)
             }
-            var times = ScheduleTimes(spec, zones: [zone.name: zone])
+            var times = ScheduleTimes(spec, zones: [zone.name: zone], rules: rules)
             times.leftStepCount = 20_000
             let found = times.list(after: start, through: start + 3 * 86_400, count: .max).times
             XCTAssertEqual(found.map(\.seconds), expected, "round \(round)")

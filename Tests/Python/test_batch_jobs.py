@@ -1,4 +1,4 @@
-"""Batch jobs act once on each run, also while their leaders are killed."""
+"""Batch jobs act once on each workflow, also while their leaders are killed."""
 
 import json
 
@@ -65,7 +65,9 @@ def test_a_list_counts_what_is_missing_and_a_repeated_start_does_nothing(loaded)
     assert player.describe(workflow_id="run-0").workflow_execution_info.history_length == 3
     assert "there is no workflow 'missing'" in player.call("DescribeBatchOperation", job_id="job").reason
     assert start_job(player, "job", executions=runs[:1], **SIGNAL).code == grpc.StatusCode.ALREADY_EXISTS
-    assert run_job(player, "no task", executions=runs[:1], reset_operation={"reset_type": 2}) == ("COMPLETED", 1, 0, 1)
+    assert run_job(player, "scheduled task", executions=runs[:1], reset_operation={"reset_type": 2}) == ("COMPLETED", 1, 1, 0)
+    player.start(workflow_id="later", workflow_start_delay={"seconds": 9_000})
+    assert run_job(player, "no task", executions=[{"workflow_id": "later"}], reset_operation={"reset_type": 2}) == ("COMPLETED", 1, 0, 1)
 
 
 def test_a_run_that_continues_during_the_job_hands_its_signal_on(loaded):
@@ -78,6 +80,27 @@ def test_a_run_that_continues_during_the_job_hands_its_signal_on(loaded):
     player.complete(task, again)
     assert ended_job(player, "job") == ("COMPLETED", 13, 13, 0)
     assert sum(event.HasField("workflow_execution_signaled_event_attributes") for event in player.history().history.events) == 1
+
+
+def test_a_reset_waits_for_a_limit_and_takes_each_workflow_once(loaded, processes):
+    player, fail = loaded.player, command("fail_workflow_execution", failure={"message": "a bug"})
+    for name in ("run-0", "run-0", "run-1"):
+        player.run(fail, workflow_id=name)
+    loaded.command("limit", "set", "1", "--type", "Order")
+    words = ("batch", "start", "reset-to-first-task", "--query", ALL, "--reason", "test", "--job", "job")
+    assert "2 workflows match" in processes.run(*words, "--address", loaded.node.address)[2]
+    loaded.command(*words, "--yes")
+    player.until(lambda job: job.complete_operation_count == 1 and "it waits" in job.reason, "DescribeBatchOperation", job_id="job")
+    loaded.restart()
+    player.terminate(workflow_execution={"workflow_id": "run-1"})
+    assert ended_job(player, "job") == ("COMPLETED", 2, 2, 0)
+    assert loaded.count(ALL) == 5
+
+
+def test_a_deletion_leaves_nothing_of_workflows_that_are_retried_meanwhile(loaded):
+    loaded.start(6, workflow_run_timeout={"nanos": 200_000_000}, retry_policy={"initial_interval": {"nanos": 1_000_000}, "backoff_coefficient": 1})
+    state, total, done, failed = run_job(loaded.player, "job", visibility_query=ALL, max_operations_per_second=8, deletion_operation={})
+    assert (state, done, failed, loaded.count()) == ("COMPLETED", total, 0, 0)
 
 
 def test_jobs_for_activities(loaded):
@@ -120,6 +143,10 @@ def test_slow_jobs_are_bounded_in_number_and_can_be_stopped(loaded):
         ({"visibility_query": ALL, "reset_operation": {}}, "to reset to"),
         ({"visibility_query": ALL, "unpause_activities_operation": {}}, "match_all"),
         ({"visibility_query": ALL, "max_operations_per_second": float("nan"), **SIGNAL}, "negative"),
+        (
+            {"visibility_query": ALL, "update_activity_options_operation": {"type": "a", "restore_original": True, "update_mask": {"paths": ["priority"]}}},
+            "both restore",
+        ),
         ({"executions": [{"workflow_id": "w" * 1_000}] * 1_100, **SIGNAL}, "use a filter"),
     ],
 )

@@ -102,6 +102,8 @@ def test_lists_have_filters_and_pages_and_stay_in_their_namespace(processes):
     assert listed(call, next_page_token=first.next_page_token) == ["a1"]
     assert [call("CountSchedules", **fields).count for fields in ({}, {"query": "Shop = 'b'"}, {"namespace": "shop"})] == [3, 1, 1]
     assert "schedules have no 'WorkflowType'" in failure(lambda: listed(call, "WorkflowType = 'T'")).details()
+    for query in ("ScheduleID = 'a1'", "Paused = true"):
+        assert "did you mean" in failure(lambda query=query: listed(call, query)).details()
     call("DeleteSchedule", schedule_id="a1")
     assert (listed(call), listed(call, namespace="shop")) == (["b'3", "a2"], ["a1"])
     assert processes.run("namespace", "delete", "shop", "--yes", "--address", node.address)[0] == 0
@@ -133,6 +135,15 @@ def test_nodes_with_different_zone_files_agree_and_take_the_latest_release(proce
     lead(first)
     create(Caller(first), "t", "TZ=Here 0 12 * * *")
     assert [hour_of_last_time(Caller(node), name) for node in nodes for name in "st"] == [8] * 6
+
+
+def test_a_description_has_no_defaults_and_can_be_sent_back(processes):
+    call = Caller(processes.cluster(1)[0])
+    create(call, "s", "0 9 L * *", action=ACTION | {"retry_policy": {"maximum_attempts": 3}})
+    schedule = call("DescribeSchedule", schedule_id="s").schedule
+    schedule.action.start_workflow.retry_policy.initial_interval.seconds = 300
+    call("UpdateSchedule", schedule_id="s", schedule=schedule)
+    assert call("DescribeSchedule", schedule_id="s").schedule == schedule
 
 
 def test_a_child_takes_a_zone_that_the_cluster_has_not_used(processes):
@@ -177,6 +188,11 @@ def test_schedules_survive_a_restart_a_backup_and_a_recovery(processes, tmp_path
     start("data", node.port).end()
     port = free_port()
     assert processes.run("restore", "--from", "b.sqlite", "--data-dir", "restored", "--address", f"127.0.0.1:{port}")[0] == 0
+    _, out, _ = processes.run("restore", "--from", "b.sqlite", "--data-dir", "paused", "--address", f"127.0.0.1:{port}", "--pause-schedules")
+    assert "Schedules paused: 1." in out
+    paused = processes.node("--data-dir", "paused", port=port).wait_until_running()
+    assert listed(Caller(paused), "TemporalSchedulePaused = true") == ["s"]
+    paused.end()
     assert processes.run("cluster", "recover", "--data-dir", "data", "--address", node.address, "--yes")[0] == 0
     for again in (start("restored", port), start("data", node.port)):
         call = Caller(again)

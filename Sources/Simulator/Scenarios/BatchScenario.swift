@@ -2,13 +2,17 @@ import RaftoralBase
 import RaftoralTemporalMessages
 
 /// A slow batch job signals some runs, by a filter or by a list. Each of them gets the signal once.
+/// Or it terminates or deletes workflows that time out and are retried meanwhile. None of them continues.
 final class BatchScenario: Scenario {
     private typealias Path = ScenarioClient.Path
 
     let client: ScenarioClient
     private let ids: [String]
+    private var isRetried = false
 
-    private static let rule = "a batch job acts once on each run"
+    private var query: String { "WorkflowId STARTS_WITH '\(client.name)-' AND ExecutionStatus = 'Running'" }
+
+    private static let rule = "a batch job acts once on each workflow"
 
     init(_ client: ScenarioClient) { (self.client, ids) = (client, (0..<5).map { "\(client.name)-\($0)" }) }
 
@@ -17,11 +21,21 @@ final class BatchScenario: Scenario {
             namespace: "default", jobID: client.name, reason: "scenario", maxOperationsPerSecond: 3,
             operation: .signalOperation(.init(signal: "batch")))
         if client.random.chance(perMille: 500) {
-            request.visibilityQuery = "WorkflowId STARTS_WITH '\(client.name)-'"
+            request.visibilityQuery = query
         } else {
             request.executions = ids.map { .init(workflowID: $0) }
         }
-        client.start(ids.map { client.startRequest($0) }[...]) { [unowned self] in
+        var starts = ids.map { client.startRequest($0) }
+        isRetried = client.random.chance(perMille: 500)
+        if isRetried {
+            request.operation =
+                client.random.chance(perMille: 500) ? .deletionOperation(.init()) : .terminationOperation(.init())
+            for place in starts.indices {
+                starts[place].workflowRunTimeout = .init(seconds: 1)
+                starts[place].retryPolicy = .init(initialInterval: .init(milliseconds: 100))
+            }
+        }
+        client.start(starts[...]) { [unowned self] in
             client.expect("a batch job ends", "the end of the job", calmSeconds: 10)
             client.call(Path.startBatchOperation, request, Temporal.StartBatchOperationResponse.self) {
                 [unowned self] _ in
@@ -41,7 +55,17 @@ final class BatchScenario: Scenario {
                 client.fail(
                     Self.rule, "the job is \(job.state) after \(job.completeOperationCount) runs: \(job.reason)")
             }
-            check(ids[...])
+            if isRetried { checkEnds() } else { check(ids[...]) }
+        }
+    }
+
+    private func checkEnds() {
+        client.expect("liveness", "the count of its runs")
+        let request = Temporal.CountWorkflowExecutionsRequest(namespace: "default", query: query)
+        client.call(Path.countWorkflowExecutions, request, Temporal.CountWorkflowExecutionsResponse.self) {
+            [unowned self] result in
+            if let count = try? result.get().count, count > 0 { client.fail(Self.rule, "\(count) workflows still run") }
+            client.finish()
         }
     }
 

@@ -5,11 +5,14 @@ import RaftoralTemporalMessages
 /// A schedule acts each second for a while, and backfills earlier seconds. Each of these times has exactly one run.
 ///
 /// A second action for a time would be skipped, or would terminate the first run of a backfill and start another one. Both show.
+///
+/// Then updates pause it and change its policy, behind a run that stays open. It has to account for each time outside of the pauses.
 final class ScheduleScenario: Scenario {
     private typealias Path = ScenarioClient.Path
 
     let client: ScenarioClient
     private var expectedIDs: [String] = []
+    private var schedule = Temporal.Schedule()
 
     private static let scheduledCount: Int64 = 4
     private static let backfilledCount: Int64 = 3
@@ -20,7 +23,7 @@ final class ScheduleScenario: Scenario {
         client.expect("liveness", "the creation of its schedule")
         let action = Temporal.NewWorkflowExecutionInfo(
             workflowID: client.name, workflowType: .init(name: "scenario"), taskQueue: .init(name: client.name))
-        let schedule = Temporal.Schedule(
+        schedule = Temporal.Schedule(
             spec: .init(cronString: ["* * * * * * *"]), action: .init(startWorkflow: action),
             policies: .init(overlapPolicy: .allowAll),
             state: .init(limitedActions: true, remainingActions: Self.scheduledCount))
@@ -78,9 +81,41 @@ final class ScheduleScenario: Scenario {
                         "every nominal time has exactly one run",
                         "\(ids) instead of \(expectedIDs); \(info.overlapSkipped) were skipped")
                 }
-                end(expectedIDs[...])
+                update(leftCount: 4, timeCount: Int64(expectedIDs.count), activeSince: nil)
             }
         }
+    }
+
+    /// - Parameter activeSince: the second of the last update, unless that has paused the schedule.
+    private func update(leftCount: Int, timeCount: Int64, activeSince: Int64?) {
+        client.expect("liveness", "an update of its schedule")
+        let isPaused = leftCount % 2 == 1
+        schedule.state = .init(paused: isPaused)
+        schedule.policies?.overlapPolicy = client.random.chance(perMille: 700) ? .bufferAll : .skip
+        // Without times, none is left that waits for its jitter.
+        if leftCount == 1 { schedule.spec = .init() } else { schedule.spec?.jitter = .init(seconds: 1) }
+        let request = Temporal.UpdateScheduleRequest(
+            scheduleID: client.name, schedule: schedule, requestID: "update-\(leftCount)")
+        client.call(Path.updateSchedule, request, Temporal.UpdateScheduleResponse.self) { [unowned self] _ in
+            describe { [unowned self] info in
+                let seconds = info.updateTime?.seconds ?? 0
+                let count = timeCount + seconds - (activeSince ?? seconds)
+                guard leftCount > 1 else { return compareCounts(info, with: count) }
+                client.after(client.random.draw(100...1_500)) { [unowned self] in
+                    update(leftCount: leftCount - 1, timeCount: count, activeSince: isPaused ? nil : seconds)
+                }
+            }
+        }
+    }
+
+    private func compareCounts(_ info: Temporal.ScheduleInfo, with timeCount: Int64) {
+        let counts = [
+            info.actionCount, info.overlapSkipped, info.missedCatchupWindow, info.bufferDropped, info.bufferSize,
+        ]
+        if counts.reduce(0, +) != timeCount {
+            client.fail("each time is started, skipped, missed, dropped or waiting", "\(counts) for \(timeCount) times")
+        }
+        end(expectedIDs[...])
     }
 
     private func end(_ ids: ArraySlice<String>) {

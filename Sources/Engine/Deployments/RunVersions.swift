@@ -115,6 +115,12 @@ extension Execution {
         // An override may have pinned the run to another version meanwhile.
         if isTaskOut { add(taskVersion) }
         for activity in activities where activity.startedIndex > 0 { add(WorkerVersion(activity.version)) }
+        if !state.lingeringAttempts.isEmpty {
+            let eventIDs = Set(state.lingeringAttempts.map(\.token.scheduledEventID))
+            for activity in state.abandonedActivities where eventIDs.contains(activity.scheduledEventID) {
+                add(WorkerVersion(activity.version))
+            }
+        }
         return busy.ordered()
     }
 

@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralTemporalMessages
 
 // A worker does not know that the run of its activity has ended. So the attempt keeps its slot until it reports its end or times out.
+// Its version stays draining as long.
 extension Execution {
     /// How long an attempt without a heartbeat timeout keeps its slot after a heartbeat has told it that its run has ended. SDKs
     /// do not report the end of such an attempt, and send a heartbeat at least this often while it continues.
@@ -11,15 +12,16 @@ extension Execution {
     func keepLingering(
         _ activity: PendingActivity, at status: Temporal.WorkflowExecutionStatus, _ change: borrowing Change
     ) -> Bool {
+        let isLimited = activity.slot.flatMap { space?.settings(.activity, $0.queue) }?.isLimited == true
         // All other ends of a standalone activity are those of its attempt.
         guard change.rules.keepsLingeringAttempts, kind == .workflow || status == .terminated,
-            let slot = activity.slot, space?.settings(.activity, slot.queue)?.isLimited == true,
+            isLimited || activity.startedIndex > 0 && !activity.version.isEmpty,
             let due = activity.nextDeadline?.milliseconds, due > change.now
         else { return false }
         let expires = activity.startedMilliseconds + activity.attributes.startToCloseTimeout.milliseconds
         state.lingeringAttempts.append(
             LingeringAttempt(
-                token: token(of: activity), activityID: activity.attributes.activityID, slot: slot,
+                token: token(of: activity), activityID: activity.attributes.activityID, slot: activity.slot,
                 dueMilliseconds: due,
                 expiresMilliseconds: shorter(expires, activity.closeDeadlineMilliseconds),
                 heartbeatTimeoutMilliseconds: activity.attributes.heartbeatTimeout.milliseconds))

@@ -117,9 +117,17 @@ final class VersionScenario: Scenario {
         }
     }
 
+    /// Each run comes to rest first: an attempt that outlives it would keep its version draining.
     private func terminate(_ ids: ArraySlice<String>, then next: @escaping () -> Void) {
         guard let id = ids.first else { return next() }
-        client.terminate(id) { [unowned self] in terminate(ids.dropFirst(), then: next) }
+        let request = Temporal.DescribeWorkflowExecutionRequest(namespace: "default", execution: .init(workflowID: id))
+        client.call(Path.describeWorkflowExecution, request, Temporal.DescribeWorkflowExecutionResponse.self) {
+            [unowned self] result in
+            guard let run = try? result.get(), run.pendingActivities.isEmpty, run.pendingWorkflowTask == nil else {
+                return client.after(100) { [unowned self] in terminate(ids, then: next) }
+            }
+            client.terminate(id) { [unowned self] in terminate(ids.dropFirst(), then: next) }
+        }
     }
 
     // MARK: - The workers

@@ -83,3 +83,16 @@ def test_a_description_names_the_types_of_paused_activities(player):
     assert attribute(player, "TemporalPauseInfo") == ["property:activityType=Pack"]
     player.call("UnpauseActivity", execution=player.execution, type="Pack")
     assert attribute(player, "TemporalPauseInfo") is None
+
+
+def test_a_description_has_no_timeouts_and_no_priority_that_nobody_set(player):
+    player.run(player.schedule())
+    described = player.describe()
+    assert [field.name for field, _ in described.execution_config.ListFields() if field.name.startswith("workflow_")] == []
+    assert not described.pending_activities[0].HasField("priority")
+
+
+def test_events_have_the_id_that_describes_the_namespace(player):
+    player.run(command("start_child_workflow_execution", workflow_id=player.name + "-child", workflow_type={"name": "Child"}))
+    initiated = player.history().history.events[4].start_child_workflow_execution_initiated_event_attributes
+    assert initiated.namespace_id == player.call("DescribeNamespace").namespace_info.id != ""

@@ -95,6 +95,15 @@ def test_the_oldest_unused_version_gives_its_place_to_version_101(p):
     assert len(builds(p)) == 100 and builds(p)[-3:] == ["b2", "b0", "polled"]
 
 
+def test_a_worker_that_finds_all_versions_in_use_may_try_again(p):
+    polls = [p.poll(f"b{number}") for number in range(100)]
+    p.until(
+        lambda found: len(found.worker_deployment_info.version_summaries) == 100, "DescribeWorkerDeployment", deployment_name=p.name
+    )
+    assert all(each.future.cancel() for each in polls)
+    assert p.poll("new").peek().code == Code.RESOURCE_EXHAUSTED
+
+
 def test_a_version_has_1000_queues(p):
     def poll(number):
         return p.poll("1", queue={"name": f"{p.name}{number}"})

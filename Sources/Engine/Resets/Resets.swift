@@ -50,6 +50,8 @@ extension ExecutionMachine {
         }
         let run = insert(restored, change)
         run.history = base.history.prefix(through: finishID - 1)
+        run.countExternalPayloads(inheritedFrom: base)
+        run.state.hasCorrectedChain = base.state.hasCorrectedChain
         scheduler?.didResume(run, at: change.now)
         return update(run, &change) { run, change in
             run.failTask(at: point, of: base, request.reason, change)

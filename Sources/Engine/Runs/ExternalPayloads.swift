@@ -53,8 +53,7 @@ extension Execution {
     }
 
     /// For the new run of a reset, which begins with a part of another history.
-    func inheritDetails(of base: Execution) {
-        state.hasCorrectedChain = base.state.hasCorrectedChain
+    func countExternalPayloads(inheritedFrom base: Execution) {
         guard base.state.externalPayloadCount > 0 else { return }
         for id in 1..<history.nextEventID {
             if let event = history.event(id)?.attributes { countExternalPayloads(in: event) }

@@ -125,7 +125,7 @@ extension Execution {
     }
 
     /// The state has them, because a run from before protocol level 8 is counted only with its next change.
-    package var countedBusyVersions: [VersionUse] {
+    var countedBusyVersions: [VersionUse] {
         state.versioning?.busyVersions.map { VersionUse(WorkerVersion($0), isPinned: true) } ?? []
     }
 

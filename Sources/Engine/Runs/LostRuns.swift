@@ -2,8 +2,10 @@ import RaftoralTemporalMessages
 
 // For the recovery of a damaged store, which leaves out the runs that it cannot read.
 extension Execution {
-    /// Where `version_counts` has this run; nil if nowhere.
-    package var storedVersionUse: VersionUse? { versionUse.version.isUnversioned ? nil : versionUse }
+    /// Where `version_counts` has this run.
+    package var storedVersionUses: [VersionUse] {
+        (versionUse.version.isUnversioned ? [] : [versionUse]) + countedBusyVersions
+    }
 
     /// Sends this run the message that its child would have sent, had it been terminated. An entry of the new cluster delivers it.
     package func reportLoss(of child: PendingChild, in namespace: String) {

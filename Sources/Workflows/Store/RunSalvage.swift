@@ -59,7 +59,8 @@ struct RunSalvage {
         let hasVersions = try target.hasTable("version_counts")
         if hasVersions { try target.run("DELETE FROM version_counts") }
         let reader = RunReader(target, group: .firstWorkflows)
-        var running = try reader.indexes(where: "status = 1")[...]
+        // An ended run with a deadline may have attempts that still count for their versions.
+        var running = try reader.indexes(where: "status = 1 OR due_ms IS NOT NULL")[...]
         while !running.isEmpty {
             try write { writer throws(StorageError) in
                 for index in running.prefix(Self.runCountPerTransaction) {
@@ -89,10 +90,11 @@ struct RunSalvage {
     }
 
     private func countVersion(of run: Execution) throws(StorageError) {
-        guard let use = run.storedVersionUse else { return }
-        try target.execute(
-            "INSERT INTO version_counts VALUES (?, ?, ?, 1) ON CONFLICT DO UPDATE SET count = count + 1",
-            .integer(Int64(run.state.namespace)), .text(use.version.text), .integer(use.isPinned ? 1 : 0))
+        for use in run.storedVersionUses {
+            try target.execute(
+                "INSERT INTO version_counts VALUES (?, ?, ?, 1) ON CONFLICT DO UPDATE SET count = count + 1",
+                .integer(Int64(run.state.namespace)), .text(use.version.text), .integer(use.isPinned ? 1 : 0))
+        }
     }
 
     /// A child is lost unless it runs, or has messages to deliver. A parent that has already got the end ignores a second one.

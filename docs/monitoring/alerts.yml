@@ -30,6 +30,55 @@ groups:
         annotations:
           summary: "{{ $value }} callbacks to URLs keep failing"
           runbook: docs/operating/monitoring.md#raftoralcallbacksfail
+      - alert: RaftoralScheduleStopped
+        expr: sum by (job, namespace, type) (raftoral_problems{reason="ScheduleStopped"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} schedules in {{ $labels.namespace }} start nothing"
+          runbook: docs/operating/monitoring.md#raftoralschedulestopped
+      - alert: RaftoralCallbacksLost
+        expr: sum by (job, namespace, type) (raftoral_problems{reason="CallbackLost"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} callbacks in {{ $labels.namespace }} were given up"
+          runbook: docs/operating/monitoring.md#raftoralcallbackslost
+      - alert: RaftoralDeadlock
+        expr: sum by (job, namespace, type) (raftoral_problems{reason="Deadlock"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} are in a deadlock behind a limit"
+          runbook: docs/operating/monitoring.md#raftoraldeadlock
+      - alert: RaftoralRunsFail
+        expr: sum by (job, namespace, type) (raftoral_problems{reason="RunsFail"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} runs of {{ $labels.type }} in {{ $labels.namespace }} have failed lately"
+          runbook: docs/operating/monitoring.md#raftoralrunsfail
+      - alert: RaftoralNearLimit
+        expr: sum by (job, namespace, type) (raftoral_problems{reason="NearLimit"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} are near a limit"
+          runbook: docs/operating/monitoring.md#raftoralnearlimit
+      - alert: RaftoralTerminated
+        expr: sum by (job, namespace, type) (raftoral_problems{reason="Terminated"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} were terminated at a limit"
+          runbook: docs/operating/monitoring.md#raftoralterminated
+      - alert: RaftoralBackupOld
+        expr: time() - max by (job) (max_over_time(raftoral_backup_timestamp_seconds[2d])) > 86400
+        for: 1d
+        labels: {severity: warning}
+        annotations:
+          summary: "No node has sent a backup for 2 days"
+          runbook: docs/operating/monitoring.md#raftoralbackupold
       - alert: RaftoralNodeDown
         expr: up{job="raftoral"} == 0
         for: 1m

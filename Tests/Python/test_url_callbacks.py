@@ -1,6 +1,7 @@
 """Completion callbacks to URLs, and what keeps a node from calling others."""
 
 import json
+import subprocess
 
 import grpc
 import pytest
@@ -218,6 +219,27 @@ def test_a_server_that_does_not_answer_has_16_calls_and_delays_no_other(shared, 
         for _ in range(4):
             silent.next().answer(200)
         wait_for("all are sent", lambda: {c.state for c in p.describe().callbacks} == {CallbackState.CALLBACK_STATE_SUCCEEDED})
+
+
+def test_the_backlog_of_a_silent_path_delays_no_other_path(processes, server):
+    p = Player(processes.node("--bootstrap", "--in-memory", *ANY_PORT).wait_until_running().channel, "backlog")
+    start(p, *[f"{server.url}/silent"] * 1010, f"{server.url}/healthy")
+    p.terminate()
+    assert "/healthy" in [server.next().path for _ in range(16)]
+
+
+def test_an_authority_that_is_only_in_the_systems_bundle_is_trusted(processes, tmp_path):
+    certificates, bundle = make_certificates(tmp_path / "certs", NAMES="localhost"), "/etc/ssl/certs/ca-certificates.crt"
+    mounted = ("unshare", "--mount", "sh", "-c", f'mount --bind "$0" {bundle} && exec "$@"', str(certificates / "ca.pem"))
+    if subprocess.run([*mounted, "true"], capture_output=True).returncode:
+        pytest.skip("it needs Debian's bundle, and a mount namespace of its own")
+    node = processes.node("--bootstrap", "--in-memory", "--allow-url", "https://localhost:*", prefix=mounted).wait_until_running()
+    with URLServer(certificates) as server:
+        p = Player(node.channel, "bundle")
+        start(p, server.url.replace("127.0.0.1", "localhost"))
+        p.terminate()
+        server.next().answer(200)
+        assert callbacks(p, "SUCCEEDED")[0].attempt == 1
 
 
 def test_a_node_calls_only_what_its_present_patterns_permit(processes, server):

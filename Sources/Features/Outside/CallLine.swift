@@ -54,7 +54,7 @@ final class CallLine {
         init(_ name: String, isSilent: Bool) { (self.name, self.isSilent) = (name, isSilent) }
     }
 
-    /// Paths that differ only in segments with digits. These are usually ids, and lead to the same code.
+    /// Paths that differ only in ids.
     fileprivate final class Route {
         let name: String
         var (pathCount, openCount, hasAnswered) = (0, 0, false)
@@ -182,8 +182,7 @@ final class CallLine {
 extension CallLine.Origin {
     fileprivate func path(_ name: String) -> CallLine.Path {
         if let path = paths[name] { return path }
-        let pattern = name.split(separator: "/").map { $0.contains(where: \.isNumber) ? "*" : $0 }.joined(
-            separator: "/")
+        let pattern = NexusAttempt.route(of: name)
         let route = routes[pattern] ?? CallLine.Route(pattern)
         let path = CallLine.Path(name, route)
         (routes[pattern], paths[name]) = (route, path)

@@ -56,6 +56,11 @@ package final class NexusAttempt {
         end = finish
     }
 
+    /// Paths that differ only in segments with digits have one route. Such segments are usually ids, and lead to the same code.
+    package static func route(of path: String) -> String {
+        path.split(separator: "/").map { $0.contains(where: \.isNumber) ? "*" : $0 }.joined(separator: "/")
+    }
+
     /// Gives `body` the request; nil when it is not needed any more.
     package func take(_ body: @escaping (NexusTask?) -> Void) {
         guard !isWithdrawn else { return body(nil) }

@@ -11,10 +11,17 @@ package final class NexusDispatcher: GroupService {
     /// Attempts of Nexus operations from one namespace to one endpoint that are under way or in the leader's memory. Further ones wait
     /// on disk.
     private static let openCountMax = 1_000
+    /// A new call to a URL overtakes those on disk while its path has fewer attempts than this in the leader's memory. So the backlog
+    /// of one path does not hold back the other paths of its server.
+    private static let overtakingRouteCountMax = 250
 
     private final class Lane {
         let key: NexusRow.Lane
+        /// Without those that have overtaken others, which have as much room again.
         var openCount = 0
+        var overtakingCount = 0
+        /// Of both kinds.
+        var routeCounts: [String: Int] = [:]
         /// The store may have attempts that are not open.
         var hasUnread = false
         var isReading = false
@@ -25,11 +32,22 @@ package final class NexusDispatcher: GroupService {
     private final class Open {
         let position: TaskPosition
         let lane: Lane
+        let route: String
+        let overtakes: Bool
         var attempt: NexusAttempt?
         /// As it was when the carrier took it.
         var due: DueAttempt?
 
-        init(_ position: TaskPosition, _ lane: Lane) { (self.position, self.lane) = (position, lane) }
+        init(_ row: NexusRow, _ lane: Lane, overtakes: Bool) {
+            (position, self.lane, route, self.overtakes) = (
+                row.position, lane, NexusAttempt.route(of: row.path), overtakes
+            )
+        }
+
+        func count(_ change: Int) {
+            if overtakes { lane.overtakingCount += change } else { lane.openCount += change }
+            lane.routeCounts.add(change, to: route)
+        }
     }
 
     /// For endpoints and callbacks with a URL.
@@ -108,8 +126,15 @@ package final class NexusDispatcher: GroupService {
         }
         for row in rows where !isOpen(row) {
             let lane = lane(row.lane)
-            // It does not overtake those on disk.
-            if !lane.hasUnread { open(row, in: lane) }
+            if !lane.hasUnread, lane.openCount < Self.openCountMax {
+                open(row, in: lane)
+            } else if case .external? = target(of: lane),
+                lane.routeCounts[NexusAttempt.route(of: row.path)] ?? 0 < Self.overtakingRouteCountMax
+            {
+                open(row, in: lane, overtakes: true)
+            } else {
+                lane.hasUnread = true
+            }
             read(lane)
         }
     }
@@ -146,7 +171,7 @@ package final class NexusDispatcher: GroupService {
     private func read(_ lane: Lane) {
         guard !lane.isReading, lanes[lane.key] === lane else { return }
         if engine.namespaces[number: lane.key.namespace] == nil { lane.hasUnread = false }
-        if lane.openCount == 0, !lane.hasUnread { lanes[lane.key] = nil }
+        if lane.routeCounts.isEmpty, !lane.hasUnread { lanes[lane.key] = nil }
         guard lane.hasUnread, lane.openCount <= Self.openCountMax / 2 else { return }
         (lane.isReading, lane.hasUnread) = (true, false)
         group.readStore(after: engine.changedIndex, until: nil) { [key = lane.key] database throws(StorageError) in
@@ -179,12 +204,12 @@ package final class NexusDispatcher: GroupService {
         return engine.endpoints[key: lane.key.endpoint.text]?.spec?.target?.variant
     }
 
-    private func open(_ row: NexusRow, in lane: Lane) {
-        guard lane.openCount < Self.openCountMax else {
+    private func open(_ row: NexusRow, in lane: Lane, overtakes: Bool = false) {
+        guard (overtakes ? lane.overtakingCount : lane.openCount) < Self.openCountMax else {
             lane.hasUnread = true
             return
         }
-        let open = Open(row.position, lane)
+        let open = Open(row, lane, overtakes: overtakes)
         let attempt = NexusAttempt(
             target: target(of: lane), dueMilliseconds: row.position.dueMilliseconds,
             load: { [weak self] body in self?.load(open, body) },
@@ -192,7 +217,7 @@ package final class NexusDispatcher: GroupService {
         attempt.path = row.path
         open.attempt = attempt
         opens[row.position.run, default: []].append(open)
-        lane.openCount += 1
+        open.count(1)
         lanes[lane.key] = lane
         if lane.key.endpoint.text == SystemEndpoint.key, let namespace = engine.namespaces[number: lane.key.namespace] {
             return systemCalls.carry(attempt, in: namespace.name)
@@ -213,7 +238,7 @@ package final class NexusDispatcher: GroupService {
         guard let attempt = open.attempt.take() else { return }
         opens[open.position.run]?.removeAll { $0 === open }
         if opens[open.position.run]?.isEmpty == true { opens[open.position.run] = nil }
-        open.lane.openCount -= 1
+        open.count(-1)
         attempt.withdraw()
     }
 

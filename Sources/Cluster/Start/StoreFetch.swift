@@ -1,4 +1,3 @@
-import Logging
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
@@ -17,7 +16,7 @@ struct StoreFetch {
     private var limits: Limits { starter.configuration.limits }
 
     /// Throws `error` unless it is damage of the store, and a member has replaced that.
-    /// - Parameter members: none if the store of the membership is the damaged one. Then `--peers` says whom to ask.
+    /// - Parameter members: none if the store of the membership is the damaged one. Then `--peers` names them.
     func repair(_ error: NodeError, from members: [MembershipRecord], for machine: any StateMachine)
         async throws(NodeError)
     {
@@ -39,11 +38,9 @@ struct StoreFetch {
             let client = discovery.client(address)
             defer { client.close() }
             guard let snapshot = await offer(of: client, discovery) else { continue }
-            starter.logger.warning(
-                "a state store is damaged: fetching a new one",
-                metadata: ["reason": "\(damage.finding)", "from": "\(address)"])
+            starter.report(.repairing(reason: damage.finding))
             do { return try await fetch(snapshot, from: client, for: machine, replacing: damage) } catch {
-                starter.logger.warning("cannot get a new state store", metadata: ["error": "\(error)"])
+                starter.report(.discoveryFailed(peer: address, reason: "its state store did not arrive: \(error)"))
             }
         }
         throw error

@@ -7,6 +7,12 @@ extension Execution {
         (versionUse.version.isUnversioned ? [] : [versionUse]) + countedBusyVersions
     }
 
+    /// The child that has borrowed the slot of this run is lost.
+    package func endLostLoan() {
+        state.lentIndex = 0
+        offerSlot()
+    }
+
     /// Sends this run the message that its child would have sent, had it been terminated. An entry of the new cluster delivers it.
     package func reportLoss(of child: PendingChild, in namespace: String) {
         let end = Temporal.HistoryEvent.Attributes.childWorkflowExecutionTerminatedEventAttributes(

@@ -111,7 +111,20 @@ struct RunSalvage {
             run.reportLoss(of: child, in: namespace)
             hasChanged = true
         }
-        return hasChanged
+        guard run.state.lentIndex > 0, try !hasBorrower(run) else { return hasChanged }
+        run.endLostLoan()
+        return true
+    }
+
+    private func hasBorrower(_ parent: Execution) throws(StorageError) -> Bool {
+        var isFound = false
+        try target.each(
+            "SELECT state FROM run_states WHERE namespace = ? AND parent_id = ? AND (status = 1 OR due_ms IS NOT NULL)",
+            [.integer(Int64(parent.state.namespace)), .text(parent.state.request.workflowID)]
+        ) { row in
+            if (try? ExecutionState(stored: row.bytes(0)))?.borrowedIndex == parent.state.lentIndex { isFound = true }
+        }
+        return isFound
     }
 
     private func write(_ body: (inout RunWriter) throws(StorageError) -> Void) throws(StorageError) {

@@ -3,7 +3,7 @@ import RaftoralTemporalMessages
 
 extension EngineMachine {
     /// A command that deletes or terminates, on a disk that has only its reserve left.
-    private static let freeingCommandByteCountMax = 256 << 10
+    private static let freeingCommandByteCountMax = 1 << 20
 
     package func mayUseReserve(_ payload: ArraySlice<UInt8>) -> Bool {
         guard payload.count <= Self.freeingCommandByteCountMax else { return false }

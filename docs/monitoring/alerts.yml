@@ -125,6 +125,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot write its log: the disk is full"
           runbook: docs/operating/monitoring.md#raftoraldiskfull
+      - alert: RaftoralStoreDamaged
+        expr: max_over_time(raftoral_store_damaged[15m]) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has found a damaged page in a state store"
+          runbook: docs/operating/monitoring.md#raftoralstoredamaged
       - alert: RaftoralSlowDisk
         expr: |
           histogram_quantile(0.99, sum by (job, instance, le) (rate(raftoral_log_write_seconds_bucket[5m]))) > 0.1

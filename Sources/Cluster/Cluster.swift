@@ -109,6 +109,9 @@ public final class Cluster {
     package var unreadyReasons: [String] { readiness.reasons }
     package var diskProblem: String? { disk.problem(node.clock.now) }
 
+    /// For the simulator: what this node has computed for `raftoral cluster verify`.
+    package var verifiedParts: [GetChecksumsResponse] { stores.verifier.results.map(\.checksums) }
+
     /// As `StateStore.inspect`.
     package func inspectStore<Output>(_ query: (StateDatabase) throws(StorageError) -> Output) throws(StorageError)
         -> Output?

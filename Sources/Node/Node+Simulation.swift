@@ -1,6 +1,7 @@
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
 import RaftoralEngine
+import RaftoralMessages
 import RaftoralModel
 import RaftoralRuntime
 import RaftoralStorage
@@ -9,6 +10,8 @@ import RaftoralWorkflows
 // What the simulator and its tests see of a node.
 @_spi(Simulation)
 extension Node {
+    package var observedChecksums: [GetChecksumsResponse] { cluster.verifiedParts }
+
     public var observedGroups: [GroupObservation] {
         var groups: [GroupObservation] = []
         observeGroups { groups.append($0) }

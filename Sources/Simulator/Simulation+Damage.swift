@@ -158,6 +158,20 @@ extension Simulation {
         self.damage = nil
     }
 
+    /// `raftoral cluster verify` must find no difference between replicas that have applied the same entries.
+    func compareChecksums() {
+        let parts = members.compactMap(\.node).flatMap(\.observedChecksums)
+        for part in parts where checker.violation == nil {
+            guard let other = parts.first(where: { $0.appliedIndex == part.appliedIndex }), other != part else {
+                continue
+            }
+            let tables = part.tables.filter { !other.tables.contains($0) }.map(\.name)
+            let runs = part.runs.filter { !other.runs.contains($0) }.map(\.workflowID)
+            checker.fail(
+                "replicas have the same checksums", "index \(part.appliedIndex): tables \(tables), runs \(runs)")
+        }
+    }
+
     /// Nobody has to do anything about damage, now.
     var isDamageDealtWith: Bool {
         guard let damage, case .latent = damage.phase else { return self.damage == nil }

@@ -111,6 +111,7 @@ extension Simulation {
         leader.log.record("is asked to hand group \(group) to node \(successor)")
         let request = TransferLeaderRequest(groupID: group, nodeID: successor)
         operate(on: leader, ClusterServicePath.transferLeader, request, TransferLeaderResponse.self)
+        operate(on: leader, ClusterServicePath.beginVerify, BeginVerifyRequest(), BeginVerifyResponse.self)
     }
 
     private func leads(_ member: SimulatedMember, _ group: GroupID) -> Bool {

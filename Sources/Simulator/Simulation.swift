@@ -271,6 +271,7 @@ final class Simulation {
     private func endTogether() {
         guard checker.violation == nil else { return }
         checker.compareStates(members.compactMap(\.node), whole: true)
+        compareChecksums()
     }
 
     private func checkEnd() {

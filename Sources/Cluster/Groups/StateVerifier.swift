@@ -39,7 +39,7 @@ final class StateVerifier {
     /// Results that a node keeps for `raftoral cluster verify`. So many commands can run at once.
     private static let verificationCountMax = 4
 
-    private var results: [(id: UInt64, checksums: GetChecksumsResponse)] = []
+    private(set) var results: [(id: UInt64, checksums: GetChecksumsResponse)] = []
 
     func register(on router: Router, _ group: LocalGroup) {
         router.serve { (call, request: BeginVerifyRequest) in

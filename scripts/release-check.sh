@@ -22,6 +22,8 @@ dist() {
 packages() { make packages && scripts/try-packages.sh; }
 cluster() { make cluster && make failover && make cluster-stop; }
 versions() { make versions; }
+# Release 0.2.0 is the last one whose state store is migrated run by run.
+migration() { PYTEST_ADDOPTS="-k 'migration or killed'" make versions PREVIOUS=343bc61; }
 examples() { scripts/old-examples.sh; }
 simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed; }
 kills() { make crash; }
@@ -49,7 +51,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions examples simulate kills churn temporal everything ui address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate kills churn temporal everything ui address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -3,14 +3,15 @@
 # release is built from git, once. Without arguments it builds this version, too.
 #   versions.sh [PROGRAM]    the built program of this version
 #   PREVIOUS=COMMIT          another version than the previous release
+#   RAFTORAL_PREVIOUS=FILE   the built program of that version
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 commit=$(scripts/previous-release.sh)
 folder=.build/previous/$commit
-program=$folder/build/debug/raftoral
-if [ ! -x "$program" ]; then
-    rm -rf .build/previous
+program=${RAFTORAL_PREVIOUS:-$folder/build/debug/raftoral}
+if [ -z "${RAFTORAL_PREVIOUS:-}" ] && [ ! -x "$program" ]; then
+    rm -rf "$folder"
     mkdir -p "$folder/source"
     git archive "$commit" | tar -x -C "$folder/source"
     echo "versions: building $commit"

@@ -14,9 +14,16 @@ import sqlite3
 
 import pytest
 import raftoral_pb2 as pb
+import recorded_corrections
+import recorded_features
+import recorded_jobs
+import store_checks
+import stored_features
 import stored_runs
 from nodes import PATIENCE, Processes, leader_and_followers, wait_for, wait_for_voters
-from releases import RELEASES, TEMPORAL_LEVEL, unpack
+from recorder import Recorder
+from releases import RELEASES, RULES_LEVEL, TEMPORAL_LEVEL, unpack
+from replayed_rows import changed_rows, rows_of
 from temporal_player import Player, payloads
 from test_compat import Stored, check_requests, check_workflows
 from test_disks import disks  # noqa: F401
@@ -28,7 +35,7 @@ PREVIOUS = os.environ.get("RAFTORAL_PREVIOUS")
 pytestmark = pytest.mark.skipif(not PREVIOUS, reason="RAFTORAL_PREVIOUS is not set: make versions")
 # The first protocol level that `cluster upgrade` accepts.
 FUNCTIONS_LEVEL = 5
-# The first protocol level whose programs have the present state store.
+# The first protocol level whose state stores need no migration. They keep their format until the level rises.
 STORE_LEVEL = 7
 
 
@@ -40,14 +47,22 @@ def previous(tmp_path):
     started.end_all()
 
 
-def exchange(nodes, place, version):
+def exchange(nodes, place, version, *flags):
     """As docs/operating/upgrading.md has it: end one node, start the other program on its data, wait until it is not behind."""
     node = nodes[place]
     node.send(signal.SIGTERM)
     assert node.wait() == 0, node.err.text
-    nodes[place] = version.node(port=node.port).wait_until_running()
+    nodes[place] = version.node(*flags, port=node.port).wait_until_running()
     goal = {g.group_id: g.applied_index for n in nodes for g in n.status().groups}
     wait_for("it has caught up", lambda: all(g.applied_index >= goal[g.group_id] for g in nodes[place].status().groups))
+
+
+def lead(nodes, place):
+    """The leader hands out the tasks."""
+    wanted = nodes[place].status().node_id
+    leader, _ = leader_and_followers(nodes)
+    leader.cluster.TransferLeader(pb.TransferLeaderRequest(group_id=1, node_id=wanted), timeout=PATIENCE)
+    wait_for("it leads", lambda: all(node.group().leader_node_id == wanted for node in nodes))
 
 
 def go_back_and_forth(nodes, place, previous, processes):
@@ -163,29 +178,63 @@ def test_temporal_workflows_outlive_a_rolling_upgrade(processes, previous):
     stored = asyncio.run(asyncio.wait_for(stored_runs.start_all(previous, nodes[0]), PATIENCE))
     flight = WorkflowsInFlight(nodes)
 
-    def lead(place):
-        """The leader hands out the tasks."""
-        wanted = nodes[place].status().node_id
-        leader, _ = leader_and_followers(nodes)
-        leader.cluster.TransferLeader(pb.TransferLeaderRequest(group_id=1, node_id=wanted), timeout=PATIENCE)
-        wait_for("it leads", lambda: all(node.group().leader_node_id == wanted for node in nodes))
-
     flight.advance()
     # Node 2 stays old. The leaders are new, old, and new.
     for place, leader in [(0, 0), (1, 2), (0, 1)]:
         exchange(nodes, place, processes)
-        lead(leader)
+        lead(nodes, leader)
         flight.advance()
         if leader == 2:
             flight.play_scenarios()
         flight.check_histories(oldest=nodes[2])
     exchange(nodes, 2, processes)
     wait_for_own_level(nodes)
-    lead(2)
+    lead(nodes, 2)
     flight.finish()
     asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, nodes[0], stored), PATIENCE))
     flight.check_histories(oldest=nodes[2])
     check_digests(nodes)
+
+
+def cluster_with_features(previous, *flags):
+    nodes = previous.cluster(3, *flags)
+    if nodes[0].status().protocol_level < RULES_LEVEL:
+        pytest.skip("the previous version has no schedules, limits, deployments or Nexus")
+    return nodes
+
+
+def test_the_other_features_outlive_a_rolling_upgrade(processes, previous):
+    nodes = cluster_with_features(previous)
+    stored = asyncio.run(stored_features.start_all(previous, nodes[0]))
+    for place in range(3):
+        exchange(nodes, place, processes)
+        lead(nodes, place)
+    wait_for_own_level(nodes)
+    asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, nodes[0], stored), PATIENCE))
+    store_checks.check_replicas(processes, nodes)
+
+
+def test_what_a_new_leader_proposes_has_the_same_result_in_both_versions(processes, previous):
+    """The recorded logs cannot show this: their commands have no field that the previous version ignores."""
+    flags = ("--allow-url", "http://127.0.0.1:*")
+    nodes = cluster_with_features(previous, *flags)
+    exchange(nodes, 0, processes, *flags)
+    lead(nodes, 0)
+    recorder = Recorder(nodes[0])
+    for scenario in recorded_jobs.SCENARIOS + recorded_corrections.SCENARIOS + recorded_features.SCENARIOS:
+        scenario(recorder)
+
+    def rows_at_one_index():
+        with store_checks.copied_store(processes, nodes[0]) as new, store_checks.copied_store(processes, nodes[1]) as old:
+            indexes = {store.execute("SELECT applied_index FROM head").fetchone() for store in (new, old)}
+            return len(indexes) == 1 and (rows_of(new), rows_of(old))
+
+    assert list(changed_rows(*wait_for("the stores are at one index", rows_at_one_index))) == []
+    for place in (1, 2):
+        exchange(nodes, place, processes, *flags)
+    wait_for_own_level(nodes)
+    code, out, err = processes.run("cluster", "verify", "--address", nodes[0].address)
+    assert code == 0, out + err
 
 
 def test_workflows_of_the_first_release_are_converted_beside_the_previous_one(processes, previous):
@@ -238,7 +287,7 @@ def test_a_backup_of_the_previous_version_is_restored(processes, previous):
 
 def needs_migration(node):
     if node.status().protocol_level not in range(TEMPORAL_LEVEL, STORE_LEVEL):
-        pytest.skip("the previous version has no Temporal workflows, or the present state store")
+        pytest.skip("this needs the state store of release 0.2.0: make release-check PARTS=migration")
 
 
 def start_large_runs(node, count, prefix="large"):
@@ -268,7 +317,8 @@ def histories(runs):
 
 def test_nodes_that_were_killed_at_different_indexes_end_equal(processes, previous):
     nodes = previous.cluster(3)
-    needs_migration(nodes[0])
+    if nodes[0].status().protocol_level < TEMPORAL_LEVEL:
+        pytest.skip("the previous version has no Temporal workflows")
     stored = asyncio.run(asyncio.wait_for(stored_runs.start_all(previous, nodes[0]), PATIENCE))
     leader, (early, late) = leader_and_followers(nodes)
     start_large_runs(leader, 10, "first")

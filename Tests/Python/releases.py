@@ -5,6 +5,7 @@ import gzip
 import hashlib
 import json
 import pathlib
+import re
 import tarfile
 
 import grpc
@@ -28,6 +29,8 @@ RECORDED_LENGTH_MAX = 200
 # 0.2.0 counts the start delay into the duration. Each start of a node gives a running Swift workflow a new epoch. An entry
 # that a new leader proposes for an old deadline counts as a transition, also if it finds nothing to do.
 NOT_COMPARED = {"execution_duration", "epoch", "state_transition_count"}
+# Up to 0.3.0 a description had these as empty messages when nobody had set them. Temporal's server leaves them out.
+ABSENT_IF_EMPTY = re.compile(r"\.execution_config\.workflow_(execution|run)_timeout|\.pending_activities\[\d+](\.activity_options)?\.priority")
 # Their absence says something about a run, so a later version may not add them.
 NEVER_ADDED = {
     "cancel_requested", "cause", "checkpoints", "close_time", "found", "heartbeat_details", "last_failure",
@@ -120,5 +123,5 @@ def differences(new, old, path=""):
             yield f"{path} had {len(old)} elements, and has {len(new)}"
         for place, pair in enumerate(zip(new, old)):
             yield from differences(*pair, f"{path}[{place}]")
-    elif new != old:
+    elif new != old and not ((old, new) == ({}, None) and ABSENT_IF_EMPTY.fullmatch(path)):
         yield f"{path} was {old!r:.200}, and is {new!r:.200}"

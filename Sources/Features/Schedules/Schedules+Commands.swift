@@ -148,6 +148,8 @@ extension Schedules: Scheduler {
         case .start(let place):
             let start = schedule.start(schedule.progress.buffer[place], definition, by: advance, in: namespace)
             let result = perform(.start(start))
+            // A repeated entry finds its own run, which must not count for another action with the same workflow id.
+            if rules.accountsForTimes, case .started(let run, _, _, _) = result, run != entry.index { break }
             let room = engine.workflowIDByteCountMax(isFunction: start.function != nil) - advance.workflowID.utf8.count
             if case .refused(.alreadyStarted) = result, schedule.progress.renameTrigger(at: place, room: room) { break }
             rests = !schedule.progress.take(result, ofActionAt: place, execution, at: now, rules)

@@ -34,6 +34,8 @@ final class GRPCPartsTests: XCTestCase {
         XCTAssertEqual(decode("%FF"), "\u{FFFD}")
         // Cut between characters, not within one.
         XCTAssertEqual(PercentEncoding.encode("aü", byteCountMax: 2), [UInt8(ascii: "a")])
+        XCTAssertEqual(PercentEncoding.encode(" a b c", byteCountMax: 5), Array("%20a b%20".utf8))
+        XCTAssertEqual(PercentEncoding.encode(String(repeating: "ü", count: 2_000), byteCountMax: 4_000).count, 6 << 10)
     }
 
     func testTimeoutFormatIsReadBack() {

@@ -1,6 +1,8 @@
 /// The percent-encoding of `grpc-message`: every byte but the printable ASCII characters without `%`.
 package enum PercentEncoding {
     private static let digits = Array("0123456789ABCDEF".utf8)
+    /// The message of a status ends with the character that brings its escaped form to this size. Clients limit their headers.
+    private static let escapedByteCountMax = 6 << 10
 
     /// Cut at a character's end before `byteCountMax` bytes of UTF-8 are exceeded.
     static func encode(_ text: String, byteCountMax: Int) -> [UInt8] {
@@ -8,7 +10,7 @@ package enum PercentEncoding {
         var byteCount = 0
         for scalar in text.unicodeScalars {
             let bytes = UTF8.encode(scalar)
-            guard let bytes, byteCount + bytes.count <= byteCountMax else { break }
+            guard let bytes, byteCount + bytes.count <= byteCountMax, encoded.count < escapedByteCountMax else { break }
             byteCount += bytes.count
             for byte in bytes {
                 if (0x20...0x7E).contains(byte), byte != UInt8(ascii: "%") {
@@ -18,6 +20,9 @@ package enum PercentEncoding {
                 }
             }
         }
+        // A field that begins or ends with a space is malformed, and strict clients reset the stream (RFC 9113 §8.2.1).
+        if encoded.last == 0x20 { encoded.replaceSubrange((encoded.count - 1)..., with: "%20".utf8) }
+        if encoded.first == 0x20 { encoded.replaceSubrange(..<1, with: "%20".utf8) }
         return encoded
     }
 

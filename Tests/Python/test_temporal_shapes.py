@@ -31,10 +31,10 @@ FEATURES = [f"--dynamic-config-value={name}=true" for name in SETTINGS]
 EXCEPTIONS = {
     "announces a feature that we do not have": [
         "Capabilities.build_id_based_versioning", "Capabilities.server_scaled_deployments",
-        "Capabilities.poller_autoscaling", "Limits.workflow_task_completion_size_limit_error",
+        "Limits.workflow_task_completion_size_limit_error",
         "GetClusterInfoResponse.supported_clients/Nexus-go-sdk",
     ],
-    "is sent only now and then, and only by servers that announce poller_autoscaling": ["*.poller_scaling_decision"],
+    "is sent only now and then": ["*.poller_scaling_decision"],
     "describes the storage or the replication of Temporal's server": [
         "HistoryEvent.task_id", "WorkflowExecutionInfo.state_transition_count", "*failover_version*",
         "ClusterMetadata.http_address",

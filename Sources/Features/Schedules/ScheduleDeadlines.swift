@@ -11,13 +11,9 @@ final class ScheduleDeadlines: TimedJob {
     private static let batchCountMax = 256
     /// A batch ends with the schedule that exceeds this.
     private static let batchByteCount = 4 << 20
-    private static let logIntervalMilliseconds: Int64 = 5_000
 
     private weak var workflows: Workflows?
     private(set) var inFlightCount = 0
-    /// When the troubles began that this node has logged.
-    private var logged: [LogIndex: Int64] = [:]
-    private var nextLogMilliseconds: Int64 = 0
 
     init(_ workflows: Workflows) { self.workflows = workflows }
 
@@ -26,28 +22,6 @@ final class ScheduleDeadlines: TimedJob {
     var nextDueMilliseconds: Int64? { schedules?.deadlines.first?.milliseconds }
 
     func tick() {
-        logTroubles()
-        proposeEntries()
-    }
-
-    private func logTroubles() {
-        guard let workflows, workflows.group.isLeader, workflows.group.milliseconds >= nextLogMilliseconds,
-            let schedules
-        else { return }
-        let (now, known) = (workflows.group.milliseconds, logged)
-        (nextLogMilliseconds, logged) = (now + Self.logIntervalMilliseconds, [:])
-        for number in schedules.suspects.ordered() {
-            guard let trouble = schedules[number]?.trouble(at: now), trouble.cause != .restored else { continue }
-            logged[number] = trouble.sinceMilliseconds
-            guard known[number] != trouble.sinceMilliseconds else { continue }
-            let namespace = workflows.engine.namespaces[number: trouble.namespace]?.name ?? ""
-            workflows.node.log(
-                .warning, "a schedule starts nothing",
-                ["schedule": "\(trouble.scheduleID)", "namespace": "\(namespace)", "reason": "\(trouble.detail)"])
-        }
-    }
-
-    private func proposeEntries() {
         guard inFlightCount == 0, let workflows, workflows.group.isLeader, let schedules, !schedules.deadlines.isEmpty,
             workflows.group.takesCommands
         else { return }
@@ -64,7 +38,7 @@ final class ScheduleDeadlines: TimedJob {
             workflows.advance(schedule, at: now) { [self] isDone in
                 inFlightCount -= 1
                 // The rest need not wait for the next tick.
-                if isDone { proposeEntries() }
+                if isDone { tick() }
             }
         }
     }

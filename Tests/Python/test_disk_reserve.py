@@ -19,20 +19,20 @@ def test_the_reserve_keeps_lists_backups_restarts_and_deletions_working(processe
     def starts(size):
         name = f"run-{next(numbers)}"
         request = player.start_request(workflow_id=name, input=payloads("x" * size))
-        outcome = player.attempt("StartWorkflowExecution", **request)
+        outcome = player.attempt("StartWorkflowExecution", within=3, **request)
         if not isinstance(outcome, Refusal):
             started.append(name)
         return not isinstance(outcome, Refusal)
 
     def is_full():
         player.channel = leader_and_followers(nodes)[0].channel
-        if all(starts(200_000) for _ in range(10)):
+        if all(starts(150_000) for _ in range(10)):
             return False
         return sum("is full" in node.status().members[place].disk_problem for place, node in enumerate(nodes)) >= 2
 
     wait_for("a majority has reached its reserve", is_full)
-    refusal = wait_for("small starts are refused", lambda: not starts(0) and player.steps[-1].outcome)
-    assert refusal.code == grpc.StatusCode.RESOURCE_EXHAUSTED
+    # A start that was forwarded just before has an unknown outcome.
+    wait_for("small starts are refused", lambda: not starts(0) and player.steps[-1].outcome.code == grpc.StatusCode.RESOURCE_EXHAUSTED)
 
     follower = leader_and_followers(nodes)[1][0]
     place = nodes.index(follower)
@@ -46,7 +46,7 @@ def test_the_reserve_keeps_lists_backups_restarts_and_deletions_working(processe
     player.call("DeleteWorkflowExecution", workflow_execution={"workflow_id": started[0]})
     player.call("StartBatchOperation", job_id="free", reason="full", visibility_query="WorkflowType = 'Order'", deletion_operation={})
     player.until(lambda found: found.count == 0, "CountWorkflowExecutions")
-    wait_for("there is space again", lambda: starts(200_000))
+    wait_for("there is space again", lambda: starts(150_000))
 
     code, _, err = processes.run("restore", "--from", "backup", "--data-dir", "restored", "--address", "127.0.0.1:1")
     assert code == 0, err

@@ -67,7 +67,7 @@ final class StoreRepairTests: ClusterOfThree {
         machines.removeAll { $0 === lost }
         let other = try XCTUnwrap(machines.first { $0 !== victim })
         try damage(victim)
-        waitUntil("the scrub finds it") { isSuspended(victim) && (try? leader()) === other }
+        waitUntil("the scrub finds it") { isSuspended(victim) && other.node?.cluster.groups[1].isLeader == true }
         for answer in [victim.tryGet("filler"), victim.tryPut("key", "refused")] {
             guard case .failure(let status)? = answer else { return XCTFail("it serves") }
             XCTAssertEqual(status.code, .unavailable)
@@ -90,7 +90,7 @@ final class StoreRepairTests: ClusterOfThree {
     func test_twoNodesAndBothGroupsAreRepairedAtOnce() throws {
         for machine in machines.prefix(2) { for group: GroupID in [0, 1] { try damage(machine, group: group) } }
         waitUntil("the scrub finds it") { machines.contains(where: isSuspended) }
-        letTimePass(.seconds(50))
+        letTimePass(.seconds(20))
         for machine in machines.prefix(2) { try checkRepaired(machine) }
     }
 

@@ -25,17 +25,19 @@ final class StoreUpkeepTests: XCTestCase {
         var result: Result<FrozenStore, StorageError>?
         group.store.freeze { result = $0 }
         let frozen = try XCTUnwrap(result).get()
-        func checksum() throws -> UInt32 { try StateFiles.measure(group.store.path, disk: group.disk).checksum }
-        let before = try checksum()
+        func bytes() throws -> [UInt8] {
+            try StateFiles.readPiece(group.store.path, at: 0, byteCountMax: .max, disk: group.disk)
+        }
+        let before = try bytes()
         group.propose(.registerNamespace(.init(record: NamespaceRecord(name: "later")))) { _ in }
         group.commit()
         group.save()
         XCTAssertEqual(try group.number("SELECT count(*) FROM namespaces WHERE name = 'later'"), 1)
-        XCTAssertEqual(try checksum(), before)
+        XCTAssertEqual(try bytes(), before)
         XCTAssertNil(frozen.failure)
         group.store.thaw(all: true)
         group.commit()
-        XCTAssertNotEqual(try checksum(), before)
+        XCTAssertNotEqual(try bytes(), before)
         XCTAssertNotNil(frozen.failure)
     }
 }

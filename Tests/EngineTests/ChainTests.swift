@@ -58,6 +58,7 @@ final class ChainTests: XCTestCase {
         XCTAssertEqual(bench.run.request.memo?.fields, ["m": [1]])
         bench.pass(5_000)
         bench.complete(bench.take(), .continued)
+        bench.pass(1_000)
         bench.complete(bench.take(), .done)
         XCTAssertEqual(bench.run.state.status, .completed)
     }

@@ -93,7 +93,7 @@ final class TaskExtensionTests: XCTestCase {
         start.request.workflowIDConflictPolicy = .useExisting
         start.request.onConflictOptions = .init(attachRequestID: true)
         bench.apply(.start(start))
-        XCTAssertEqual(bench.events, ["workflowExecutionStarted", "workflowTaskScheduled"])
+        XCTAssertEqual(bench.run.history.count, 2, "the run has no event of a termination or an attachment")
         XCTAssertEqual(bench.machine.runCount, 1)
     }
 

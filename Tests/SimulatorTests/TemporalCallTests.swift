@@ -94,9 +94,11 @@ final class TemporalCallTests: XCTestCase {
     func testATokenOfTemporalsServerIsNotFoundUnlessItsRunIsHere() throws {
         let runID = try XCTUnwrap(try Tenant("shop", on: node).activityTask("w").workflowExecution?.runID)
         let other = "00000000-0000-4000-8000-000000000000"
+        let namespaceID = try XCTUnwrap(
+            try node.ask(Temporal.DescribeNamespaceRequest(namespace: "default")).namespaceInfo?.id)
         for (runID, status) in [(other, "notFound"), (runID, "invalidArgument")] {
             var token = ProtobufWriter()
-            for (number, text) in zip(UInt64(1)..., [other, "w", runID]) { token.text(number, text) }
+            for (number, text) in zip(UInt64(1)..., [namespaceID, "w", runID]) { token.text(number, text) }
             let request = Temporal.RespondActivityTaskCompletedRequest(taskToken: token.bytes, namespace: "shop")
             XCTAssertEqual(end(of: node.send(request)), "\(status) after 0 s")
         }

@@ -99,12 +99,14 @@ enum NexusTaskToken {
 }
 
 extension Temporal.WorkflowExecution {
-    /// The tokens of Temporal's server have the UUID of a namespace, a workflow id and a run id as their first fields.
+    /// The tokens of Temporal's server have the id of a namespace, a workflow id and a run id as their first fields.
     fileprivate init?(tokenOfTemporal token: [UInt8]) {
         let texts: [String] = token.withUnsafeBytes { bytes in
             (1...3).map { bytes.protobufField($0).map { String(decoding: $0, as: UTF8.self) } ?? "" }
         }
-        guard texts[0].utf8.count == 36, texts.allSatisfy({ Validation.name($0, "Id") == nil }) else { return nil }
+        guard (16...36).contains(texts[0].utf8.count), texts.allSatisfy({ Validation.name($0, "Id") == nil }) else {
+            return nil
+        }
         self.init(workflowID: texts[1], runID: texts[2])
     }
 }

@@ -16,8 +16,12 @@ final class OperationCall: WrappingCall {
 
     let wrapped: any ServiceCall
     private let operation: Operation
+    private let message: String
 
-    init(_ call: any ServiceCall, _ operation: Operation) { (wrapped, self.operation) = (call, operation) }
+    init(_ call: any ServiceCall, _ operation: Operation, message: String = "Update-with-Start could not be executed.")
+    {
+        (wrapped, self.operation, self.message) = (call, operation, message)
+    }
 
     func fail(_ status: GRPCStatus) { fail(status, details: nil) }
 
@@ -36,13 +40,13 @@ final class OperationCall: WrappingCall {
             case .update(let hasStarted): [hasStarted ? Status() : aborted, reason]
             }
         wrapped.fail(
-            GRPCStatus(status.code, "Update-with-Start could not be executed."),
+            GRPCStatus(status.code, message),
             details: StatusDetails(
                 "temporal.api.errordetails.v1.MultiOperationExecutionFailure",
                 Temporal.MultiOperationExecutionFailure(statuses: statuses).encoded()))
     }
 
-    /// Answers a request that has failed its check or its decoding.
+    /// Answers a request that has failed its check or its decoding. As for every method, the message names the field.
     static func refuse(_ call: any ServiceCall, _ refusal: RequestRefusal, _ request: [UInt8]) {
         let operation: Operation? =
             switch refusal.path.dropFirst().first {
@@ -51,7 +55,7 @@ final class OperationCall: WrappingCall {
             default: undecodableOperation(in: request)
             }
         guard let operation else { return call.fail(refusal.status) }
-        OperationCall(call, operation).fail(refusal.status)
+        OperationCall(call, operation, message: refusal.reason).fail(refusal.status)
     }
 
     private static func undecodableOperation(in request: [UInt8]) -> Operation? {

@@ -267,8 +267,11 @@ def test_a_new_leader_splits_the_stored_backlog_as_the_ramp_says(processes):
     late = {p.take("v2").workflow_execution.workflow_id for _ in range(40 - before[1])}
     assert early | late == {f"r{number}" for number in range(40)}
     assert p.status("v1") == "DRAINING"
-    assert p.take("v1", "Activity").activity_id == "a"
+    activity = p.take("v1", "Activity")
+    assert activity.activity_id == "a"
     p.work("v1", PINNED, END)
+    assert p.status("v1") == "DRAINING", "its worker still executes the activity"
+    p.attempt("RespondActivityTaskCompleted", task_token=activity.task_token)
     assert p.status("v1") == "DRAINED"
     refusal = p.attempt("DeleteWorkerDeploymentVersion", deployment_version=p.version("v1"))
     assert "active pollers" in refusal.message

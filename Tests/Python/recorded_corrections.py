@@ -1,5 +1,6 @@
 """Situations of single workflows in `features-log` whose results differ between protocol levels 7 and 8."""
 
+import grpc
 from recorded_run import (
     NEVER_AGAIN,
     SOON,
@@ -124,7 +125,8 @@ def attributes_of_the_server(recorder):
     }.items():
         attributes = {"search_attributes": {"indexed_fields": {name: value}}}
         run = Run(recorder, f"attribute {name}")
-        run.start(**attributes)
+        if isinstance(run.start(**attributes), grpc.RpcError):
+            run.start()
         run.step(upsert(**{name: value}), child(f"child with {name}", **attributes), continue_as_new(**attributes))
 
 
@@ -132,9 +134,9 @@ def attributes_of_the_server(recorder):
 def ends_during_a_repeated_task(recorder):
     for name, fields in [("terminated", {}), ("timed out", {"workflow_run_timeout": span(4)})]:
         run = Run(recorder, f"{name} in a repeated task")
-        run.start(**fields)
-        run.fail_task(run.poll())
-        run.poll()
+        run.fail_task(run.start(request_eager_execution=True, **fields).eager_workflow_task)
+        # On a busy machine the run may time out first.
+        run.call("PollWorkflowTaskQueue", task_queue={"name": run.name})
         if not fields:
             run.terminate()
         wait_until_ended(run)

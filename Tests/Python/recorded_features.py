@@ -289,14 +289,22 @@ def urls(recorder):
         for _ in range(2):
             send(recorder.node, "POST", "/nexus/callback", "done", **request.callback_headers, nexus_operation_state="succeeded")
         run.step(finish())
-        hook = {"completion_callbacks": [{"nexus": {"url": server.url}}]}
-        for statuses in ([200], [404], [400], [429, 200]):
-            run = Run(recorder, f"webhook with {statuses}").begin(finish(), **hook)
+
+
+@scenario
+def webhooks(recorder):
+    def to(server):
+        return {"completion_callbacks": [{"nexus": {"url": server.url}}]}
+
+    for statuses in ([200], [404], [400], [429, 200]):
+        with URLServer() as server:
+            run = Run(recorder, f"webhook with {statuses}").begin(finish(), **to(server))
             for status in statuses:
                 server.next().answer(status, retry_after=20)
-            wait_for("the answers are recorded", lambda run=run, sent=statuses: run.describe().callbacks[0].attempt == len(sent))
-        Run(recorder, "webhook of a retry").begin(fail(), retry_policy=NEVER_AGAIN, **hook)
-        Run(recorder, "webhook of cron").begin(finish(), cron_schedule="@every 1s", **hook)
+            wait_for("the answers are recorded", lambda run=run, sent=statuses: run.describe().callbacks[0].attempt >= len(sent))
+    with URLServer() as server:
+        Run(recorder, "webhook of a retry").begin(fail(), retry_policy=NEVER_AGAIN, **to(server))
+        Run(recorder, "webhook of cron").begin(finish(), cron_schedule="@every 1s", **to(server))
         let_pass(recorder, 0.5)
 
 

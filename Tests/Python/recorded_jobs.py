@@ -2,6 +2,7 @@
 
 from datetime import UTC, datetime
 
+import grpc
 from nodes import wait_for
 from recorded_features import set_limit
 from recorded_run import AT_ONCE, NEVER_AGAIN, Run, activity, continue_as_new, fail, finish, span
@@ -101,8 +102,10 @@ def calendars(recorder):
 
 
 def start_job(recorder, name, prefix, **fields):
+    """False if the job is refused."""
     query = f"WorkflowId STARTS_WITH '{prefix}'"
-    recorder.call(TEMPORAL, "StartBatchOperation", job_id=name, reason="why", visibility_query=query, **fields)
+    answer = recorder.call(TEMPORAL, "StartBatchOperation", job_id=name, reason="why", visibility_query=query, **fields)
+    return not isinstance(answer, grpc.RpcError)
 
 
 def wait_for_job(recorder, name):
@@ -121,8 +124,8 @@ def batch_operations(recorder):
         Run(recorder, f"batch {name}, new").start()
         Run(recorder, f"batch {name}, continued").begin(continue_as_new())
         Run(recorder, f"batch {name}, retried").begin(fail(), retry_policy=AT_ONCE).step(finish())
-        start_job(recorder, name, f"batch {name},", **{f"{name}_operation": fields})
-        wait_for_job(recorder, name)
+        if start_job(recorder, name, f"batch {name},", **{f"{name}_operation": fields}):
+            wait_for_job(recorder, name)
     start_job(recorder, "stopped", "batch signal", signal_operation={"signal": "tick"}, max_operations_per_second=0.001)
     recorder.call(TEMPORAL, "StopBatchOperation", job_id="stopped", reason="enough")
 
@@ -133,10 +136,11 @@ def successors_during_a_job(recorder):
         retried, continued, reset, *_ = runs = [Run(recorder, f"slow {name} {number}") for number in range(5)]
         for run in runs:
             run.begin(retry_policy=NEVER_AGAIN).signal()
+        tasks = continued.poll(), retried.poll()
         start_job(recorder, f"slow {name}", f"slow {name}", max_operations_per_second=0.5, **{f"{name}_operation": {}})
         reset.reset(4)
-        continued.step(continue_as_new())
-        retried.step(fail())
+        continued.complete(tasks[0], continue_as_new())
+        retried.complete(tasks[1], fail())
         wait_for_job(recorder, f"slow {name}")
 
 

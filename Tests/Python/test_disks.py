@@ -292,7 +292,7 @@ def test_one_full_disk_under_all_nodes(processes, disks):
 
 @pytest.mark.parametrize("count", [1, 3])
 def test_no_room_for_the_state_stores(processes, disks, count):
-    """Every disk has room for the log until a batch is due for the state store (`storeByteCount`), and not for that."""
+    """No disk has room for a batch of the usual size (`storeByteCount`), so the stores get smaller ones, up to the reserve."""
     own = [disks(96) for _ in range(count)]
     first = start(processes, own[0], "--bootstrap").wait_until_running()
     nodes = [first] + [join(processes, disk, first) for disk in own[1:]]
@@ -307,7 +307,9 @@ def test_no_room_for_the_state_stores(processes, disks, count):
     try:
         load.is_refused()
         check_values(nodes[0], dict(itertools.islice(load.acknowledged.items(), 20)))
-        assert all(stored(disk) < 1 << 20 for disk in own)
+        wait_for("the stores have taken batches", lambda: all(1 << 20 < stored(disk) < 16 << 20 for disk in own))
+        # The log fills its segment ahead in pieces of 1 MiB.
+        wait_for("the reserve of 4 MiB is left", lambda: all(shutil.disk_usage(disk.inside).free >= 3 << 20 for disk in own))
         for disk in own:
             disk.free()
         load.goes_on()

@@ -22,7 +22,7 @@ final class DiskReserve {
     /// Of the entries whose checkpoint no measurement has followed yet.
     private var unmeasuredByteCount: UInt64 = 0
     private var isMeasuring = false
-    /// The store may have free pages, which a batch returns.
+    /// A batch may return space: the store has free pages, or entries have deleted something.
     private var wantsShrinking = false
 
     init(node: NodeContext, group: RaftGroup, directory: DataDirectory) {
@@ -92,6 +92,6 @@ final class DiskReserve {
         // The two thresholds keep the leadership from moving back and forth.
         let wasReached = isReached
         isReached = spareByteCount < reservedByteCount / (wasReached ? 3 : 4)
-        if isReached != wasReached { wantsShrinking = isReached }
+        wantsShrinking = isReached && (wantsShrinking || !wasReached || group.appliedIndex > group.storedIndex)
     }
 }

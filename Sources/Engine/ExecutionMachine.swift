@@ -272,7 +272,9 @@ public final class ExecutionMachine {
         do throws(ExecutionRejection) {
             if let token = target.token { return try task(token.run) }
             let execution = Temporal.WorkflowExecution(workflowID: target.workflowID, runID: target.runID)
-            return try run(ofActivity: target.activityID, in: execution)
+            let run = try run(ofActivity: target.activityID, in: execution)
+            if !run.isRunning { noteLingering(target, hasEnded: hasEnded, &change) }
+            return run
         } catch {
             noteLingering(target, hasEnded: hasEnded, &change)
             throw error

@@ -82,6 +82,20 @@ final class SlotTests: XCTestCase {
         }
     }
 
+    func test_aTerminatedStandaloneActivityFreesItsSlotByItsID() throws {
+        limit(.activity, "q")
+        let request = Temporal.StartActivityExecutionRequest(
+            activityID: "a", activityType: .init(name: "a"), taskQueue: .init(name: "q"),
+            scheduleToCloseTimeout: .init(milliseconds: 10_000))
+        bench.apply(
+            .startStandaloneActivity(.init(runID: "run", request: request)),
+            offers: [.init(queue: "q", isForActivities: true)])
+        bench.apply(.terminateStandaloneActivity(.init(request: .init(activityID: "a"))))
+        XCTAssertEqual(attemptCount, 1)
+        bench.apply(.endActivity(.init(target: .init(activityID: "a"), outcome: .completed)))
+        XCTAssertEqual(attemptCount, 0)
+    }
+
     func test_atLevel7TheEndOfTheRunFreesTheSlot() {
         bench = Bench(level: 7)
         _ = beginAttempt()
@@ -148,6 +162,30 @@ final class SlotTests: XCTestCase {
         bench.complete(bench.take("a"), .done)
         settle()
         XCTAssertNotNil(bench.run.activeSlot)
+    }
+
+    func test_aSlotThatWasLentTwiceComesBackOnlyFromTheLastBorrower() {
+        limit(.admission, "t")
+        bench.start()
+        bench.complete(bench.take(), .startChild("a"), .startChild("b"))
+        settle()
+        bench.complete(bench.take("a"), child("grandchild", .requestCancel))
+        for id in ["a", "grandchild"] {
+            settle()
+            XCTAssertEqual(waiting, ["b"])
+            bench.complete(bench.take(id), .done)
+        }
+        settle()
+        bench.complete(bench.take("b"), .done)
+        XCTAssertNotNil(bench.run.activeSlot, "the slot comes back with the end of the child")
+    }
+
+    func test_aResetThatAbandonsTheBorrowerNeedsASlotOfItsOwn() {
+        limit(.admission, "t")
+        bench.start()
+        bench.complete(bench.take(), .startChild("a"))
+        settle()
+        guard case .refused(.exhausted) = bench.resetRun(to: 4) else { return XCTFail("two runs share one slot") }
     }
 
     // MARK: - Waiting runs

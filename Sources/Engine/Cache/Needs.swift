@@ -245,7 +245,8 @@ extension Execution {
         case .cancel(let cancel): names(cancel.execution)
         case .childEnd(let end): [.index(end.run)]
         case .parentClosed(let closed): names(closed.child)
-        case .loan(let loan): names(.init(workflowID: loan.workflowID))
+        case .loan(let loan):
+            names(.init(workflowID: loan.workflowID)) + (loan.step == .giveBack ? [.index(state.parent?.run ?? 0)] : [])
         case .adoption(let adoption):
             names(.init(workflowID: adoption.child.execution.workflowID, runID: adoption.runID))
         case .completion(let completion): [completion.caller.name]
@@ -269,8 +270,12 @@ extension Execution {
         let callers = state.callbacks.isEmpty ? [] : callersOfEnd
         guard state.parent != nil || !state.children.isEmpty else { return callers }
         let children = state.children.lazy.filter { $0.parentClosePolicy != .abandon && !$0.execution.runID.isEmpty }
+        let lender =
+            state.borrowedIndex == 0
+            ? [] : names(for: .loan(.init(workflowID: state.parent?.execution.workflowID ?? "")))
         // The children that end with it report to this run.
-        return [.index(id.index), .index(state.parent?.run ?? 0)] + callers
+        let family: [RunName] = [.index(id.index), .index(state.parent?.run ?? 0)]
+        return family + lender + callers
             + receivers(of: children.map { .parentClosed(ParentClosed(child: $0.execution)) })
     }
 }

@@ -196,6 +196,7 @@ extension ExecutionMachine {
                 _ = run.terminate(.init(reason: "Delete workflow execution", identity: Self.identity), &change)
             }
             run.state.isDeleted = true
+            run.shortenLingering(change)
             run.state.operations = []
             return .done
         }

@@ -26,6 +26,16 @@ extension ExecutionState {
     }
 }
 
+extension Execution {
+    /// The run of a reset calls them with its own result, so the verdict must not advise to send that of this run.
+    func dismissInheritedCallbacks() -> ExecutionResult {
+        for (place, callback) in state.callbacks.enumerated() where callback.isLost && callback.updateID.isEmpty {
+            state.callbacks[place].isDismissed = true
+        }
+        return .done
+    }
+}
+
 extension ExecutionMachine {
     func apply(_ resend: ExecutionCommand.ResendCallbacks, _ change: inout Change) throws(ExecutionRejection)
         -> ExecutionResult

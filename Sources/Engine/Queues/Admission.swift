@@ -119,7 +119,9 @@ extension Execution {
             wait(for: slot(under: limit), under: limit, since: old.waitingMilliseconds, rules)
         } else if hasBegun {
             state.slot = slot(under: limit)
-            (state.lentIndex, state.borrowedIndex) = (0, 0)
+            // Parent and child of an older loan may have different keys now, so each counts for itself.
+            if state.lentIndex < limit.countingIndex { state.lentIndex = 0 }
+            if state.borrowedIndex < limit.countingIndex { state.borrowedIndex = 0 }
             offerSlot()
         }
         return .done
@@ -151,11 +153,11 @@ extension Execution {
         let wanted = slot(of: rules.comparesSlotKeys ? restored.request : state.request, under: limit)
         var hasRoom = space.slotCounts.hasRoom(limit, for: wanted)
         if let newest, newest.isRunning, let held = newest.state.slot, !held.isAwaited, held.queue.isExactly(type),
-            limit.countingIndex == 0
+            limit.countingIndex == 0, newest.passesLoans(to: restored)
         {
             if !rules.comparesSlotKeys || newest === self || limit.keyLimit == nil || held.isSame(as: wanted) {
                 (restored.slot, restored.lentIndex) = (held, newest.state.lentIndex)
-                if newest.state.firstRunID == state.firstRunID { restored.borrowedIndex = newest.state.borrowedIndex }
+                restored.borrowedIndex = newest.state.borrowedIndex
                 return
             }
             // The end of the running workflow makes room in the limit of the whole type.

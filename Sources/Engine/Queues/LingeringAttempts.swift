@@ -12,10 +12,9 @@ extension Execution {
     func keepLingering(
         _ activity: PendingActivity, at status: Temporal.WorkflowExecutionStatus, _ change: borrowing Change
     ) -> Bool {
-        let isLimited = activity.slot.flatMap { space?.settings(.activity, $0.queue) }?.isLimited == true
         // All other ends of a standalone activity are those of its attempt.
         guard change.rules.keepsLingeringAttempts, kind == .workflow || status == .terminated,
-            isLimited || activity.startedIndex > 0 && !activity.version.isEmpty,
+            isLimited(activity.slot) || activity.startedIndex > 0 && !activity.version.isEmpty,
             let due = activity.nextDeadline?.milliseconds, due > change.now
         else { return false }
         let expires = activity.startedMilliseconds + activity.attributes.startToCloseTimeout.milliseconds
@@ -26,6 +25,18 @@ extension Execution {
                 expiresMilliseconds: shorter(expires, activity.closeDeadlineMilliseconds),
                 heartbeatTimeoutMilliseconds: activity.attributes.heartbeatTimeout.milliseconds))
         return true
+    }
+
+    private func isLimited(_ slot: Slot?) -> Bool {
+        slot.flatMap { space?.settings(.activity, $0.queue) }?.isLimited == true
+    }
+
+    /// A deleted run stays as long as its attempts linger. Only a limit is worth that for a silent one.
+    func shortenLingering(_ change: borrowing Change) {
+        let latest = change.now + Self.lingeringMillisecondsMax
+        for (place, attempt) in state.lingeringAttempts.enumerated() where !isLimited(attempt.slot) {
+            state.lingeringAttempts[place].dueMilliseconds = min(attempt.dueMilliseconds, latest)
+        }
     }
 
     var lingeringDeadlineMilliseconds: Int64? { state.lingeringAttempts.lazy.map(\.dueMilliseconds).min() }

@@ -57,7 +57,7 @@ extension Slot {
 
 extension ExecutionState {
     /// Whether limits count the run, or one of its attempts, also after its end.
-    package var keepsSlots: Bool { borrowedIndex > 0 || !lingeringAttempts.isEmpty }
+    package var keepsSlots: Bool { borrowedIndex > 0 && lentIndex == 0 || !lingeringAttempts.isEmpty }
 }
 
 extension Dictionary where Value == Int {

@@ -6,10 +6,7 @@ import RaftoralTemporalMessages
 // in between. A child whose parent has ended keeps the slot as its own.
 extension Execution {
     func askParentForSlot() {
-        guard let parent = state.parent, let own = state.slot,
-            parent.slots.contains(where: { $0.queue.isExactly(own.queue) })
-        else { return }
-        send(.ask, to: parent.execution)
+        if let parent = state.parent { send(.ask, to: parent.execution) }
     }
 
     /// The first child that has asked gets the slot, unless another one has it.
@@ -23,10 +20,22 @@ extension Execution {
 
     /// The run ends with a borrowed slot. A successor that takes the slot takes the loan, too.
     func giveSlotBack() {
+        // Its own child has to give the slot back first.
+        guard state.lentIndex == 0 else { return }
         if let successor, successor.initiator != .cronSchedule, passesSlot(to: successor.state.request) {
             (successor.state.borrowedIndex, state.borrowedIndex) = (state.borrowedIndex, 0)
         } else {
             send(.giveBack, to: state.parent?.execution ?? execution)
+        }
+    }
+
+    /// Whether the run of a reset has the parent and the children with which this run may share its slot.
+    func passesLoans(to restored: ExecutionState) -> Bool {
+        if state.borrowedIndex > 0, state.firstRunID != restored.firstRunID { return false }
+        guard state.lentIndex > 0 else { return true }
+        let kept = Set(restored.children.map(\.execution.runID))
+        return state.children.allSatisfy {
+            $0.parentClosePolicy == .abandon || $0.asksForSlot || kept.contains($0.execution.runID)
         }
     }
 
@@ -87,16 +96,19 @@ extension ExecutionMachine {
         }
     }
 
-    private func giveBack(from child: Execution, to parent: Execution?, _ change: inout Change) {
+    private func giveBack(from child: Execution, to newest: Execution?, _ change: inout Change) {
         let loan = child.state.borrowedIndex
         update(child, &change) { child, _ in
             child.state.borrowedIndex = 0
             return .done
         }
-        guard let parent, parent.isRunning, parent.state.lentIndex == loan else { return }
+        // The newest run of the parent's id comes first, because a reset passes the loan on.
+        let lenders = [newest, lookUp(.index(child.state.parent?.run ?? 0))].compactMap { $0 }
+        guard let parent = lenders.first(where: { $0.state.lentIndex == loan }) else { return }
         update(parent, &change) { parent, _ in
             parent.state.lentIndex = 0
             parent.offerSlot()
+            if !parent.isRunning, parent.state.borrowedIndex > 0 { parent.giveSlotBack() }
             return .done
         }
     }

@@ -33,8 +33,11 @@ extension ExecutionMachine {
         // Its parent may have been reset since.
         if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
         // Callers that were attached after the reset point wait, too.
-        restored.callbacks =
-            (newest.flatMap { $0.state.firstRunID == base.state.firstRunID ? $0 : nil } ?? base).inheritedCallbacks
+        let last = newest.flatMap { $0.state.firstRunID == base.state.firstRunID ? $0 : nil } ?? base
+        restored.callbacks = last.inheritedCallbacks
+        if rules.resendsCallbacks, last.state.callbacks.contains(where: \.isLost) {
+            update(last, &change) { last, _ in last.dismissInheritedCallbacks() }
+        }
         if run(base.id.index) != nil {
             update(base, &change) { base, change in base.handOver(to: &restored, change) }
         }
@@ -212,6 +215,11 @@ extension Execution {
             restored.outbox[place] = state.outbox.remove(at: own)
         }
         didChangeOutbox()
+        // An ended run may still try to cancel an operation that the new run awaits.
+        if !isRunning {
+            let awaited = Set(restored.operations.map(\.scheduledEventID))
+            state.operations.removeAll { awaited.contains($0.scheduledEventID) }
+        }
         state.resetRun = change.index
         if change.rules.recordsDetails { state.resetRunID = restored.runID }
         return .done

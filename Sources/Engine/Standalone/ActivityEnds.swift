@@ -47,6 +47,7 @@ extension ExecutionMachine {
                 _ = run.terminate(.init(reason: "Delete activity execution", identity: Self.identity), &change)
             }
             run.state.isDeleted = true
+            run.shortenLingering(change)
             return .done
         }
     }

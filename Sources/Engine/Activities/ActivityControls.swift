@@ -14,8 +14,7 @@ enum ActivityControl {
         case .pause(let request): request.names
         case .unpause(let unpause): unpause.request.names
         case .reset(let request): request.names
-        // Below protocol level 8 a repetition sets the same options again.
-        case .options(let request): (request.run, request.activityID, "")
+        case .options(let request): request.names
         }
     }
 }
@@ -283,5 +282,6 @@ extension Temporal.ResetActivityExecutionRequest {
 }
 
 extension Temporal.UpdateActivityExecutionOptionsRequest {
+    fileprivate var names: ActivityControl.Names { (run, activityID, requestID) }
     var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
 }

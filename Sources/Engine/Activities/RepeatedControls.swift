@@ -8,13 +8,14 @@ extension ActivityControl {
 
     /// A hash of the request id, with the kind of the command in its lowest bits. Nil: it has no request id.
     fileprivate var fingerprint: Int64? {
-        let (kind, requestID): (Int64, String) =
+        let kind: Int64 =
             switch self {
-            case .pause(let request): (0, request.requestID)
-            case .unpause(let unpause): (1, unpause.request.requestID)
-            case .reset(let request): (2, request.requestID)
-            case .options(let request): (3, request.requestID)
+            case .pause: 0
+            case .unpause: 1
+            case .reset: 2
+            case .options: 3
             }
+        let requestID = names.requestID
         guard !requestID.isEmpty else { return nil }
         var hash = StableHash()
         hash.add(requestID)

@@ -32,7 +32,8 @@ extension Execution {
     func controlStandalone(
         _ control: ActivityControl, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let requestID = control.names.requestID
+        // Protocol level 7 keeps one request id, and none of a change of options.
+        let requestID = if case .options = control { "" } else { control.names.requestID }
         if standaloneActivity.isLastControl(requestID) { return .done }
         let place = try placeOfStandalone()
         let (activity, name) = (activities[place], "activity '\(request.workflowID)'")

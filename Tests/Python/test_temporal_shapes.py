@@ -47,7 +47,6 @@ EXCEPTIONS = {
         "Request.header/nexus-*", "Request.header/Request-Timeout", "Request.header/user-agent", "Request.header/content-length",
     ],
     "describes how Temporal's server stores a Nexus operation without a workflow": ["NexusOperationExecution*Info.state_size_bytes"],
-    "SDKs read the name of the namespace": ["*namespace_id"],
     "is a search attribute that we do not set": [
         "ListSearchAttributesResponse.system_attributes/*", "GetSearchAttributesResponse.keys/*",
         "SearchAttributes.indexed_fields/BinaryChecksums",

@@ -63,6 +63,7 @@ package final class EngineMachine: StateMachine {
             [EngineTables.tables, RunTables.tables(indexes: indexes), SwiftRunRows.backupViews]
             + features.map { $0.tables }
         var schema = StateSchema(version: EngineTables.schemaVersion, tables: tables)
+        schema.migratedVersion = EngineTables.schemaVersionOfLevel7
         schema.migrate = { database throws(StorageError) in
             for feature in features { try feature.migrate(database, indexes: indexes, report: report) }
         }

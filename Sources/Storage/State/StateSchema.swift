@@ -27,6 +27,8 @@ package struct Tables: Sendable {
 package struct StateSchema: Sendable {
     /// The highest `StateBatch.schemaVersion` that the program can read.
     let version: Int64
+    /// The version that `migrate` leaves.
+    package var migratedVersion: Int64
     let tables: [Tables]
     /// Moves the rows of earlier versions into these tables, in transactions of its own. It continues where a crash has stopped it.
     package var migrate: @Sendable (StateDatabase) throws(StorageError) -> Void = { _ in }
@@ -44,7 +46,7 @@ package struct StateSchema: Sendable {
         """
 
     package init(version: Int64, tables: [Tables]) {
-        self.version = version
+        (self.version, migratedVersion) = (version, version)
         self.tables = tables
     }
 

@@ -167,7 +167,7 @@ extension StateStore {
     ) throws(StorageError) -> StateRows {
         let (database, path) = (rows.database, rows.database.path)
         guard try database.number("PRAGMA auto_vacuum") == 0,
-            try database.number("PRAGMA user_version") == rows.schema.version
+            try database.number("PRAGMA user_version") >= rows.schema.migratedVersion
         else { return rows }
         let copy = filePath(parentDirectory(of: path), "\(group)-compact\(IncomingFile.temporarySuffix)")
         do throws(StorageError) {

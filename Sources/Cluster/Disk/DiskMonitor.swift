@@ -226,7 +226,8 @@ final class DiskMonitor {
 
     /// Called a few times a second.
     func watch(_ now: Nanoseconds) {
-        for peer in peerConditions.keys where !peers.isMember(peer) {
+        // A follower hears no more from a leader that has handed over, so it would never learn of its recovery.
+        for peer in peerConditions.keys where !peers.isMember(peer) || !peers.isAlive(peer, now) {
             (peerConditions[peer], peerProblems[peer], damagedSince[peer]) = (nil, nil, nil)
         }
         let condition = ownCondition(now)

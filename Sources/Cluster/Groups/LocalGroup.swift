@@ -47,7 +47,7 @@ final class LocalGroup: Group, RoutedGroup {
         if member == node.id { return 0 }
         let now = node.clock.now
         let silence = now - max(peers.lastHeard[member] ?? 0, raft.leadingSince)
-        if let since = disk.damagedSince[member] { return max(silence, now - since) }
+        if let since = disk.damagedSince[member] { return max(silence, now - max(since, raft.leadingSince)) }
         return disk.isHealthy(member) ? silence : max(silence, raft.standstill(of: member, now))
     }
 

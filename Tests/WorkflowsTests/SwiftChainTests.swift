@@ -68,6 +68,17 @@ final class SwiftChainTests: XCTestCase {
         XCTAssertEqual(codes, [.ok])
     }
 
+    func test_aStartWaitsForTheLevelThatMakesItsKeysUnique() throws {
+        let (group, service) = try makeService()
+        group.engine.rules = Rules(level: 7)
+        service.start(call, .init(type: "t"))
+        XCTAssertEqual(group.proposalCount, 0)
+        group.apply(.raiseLevel(.init(level: Version.protocolLevel)))
+        group.clock.pass(.milliseconds(20))
+        group.commit()
+        XCTAssertEqual(codes, [.ok])
+    }
+
     func test_nothingOfLevel7IsProposedBelowIt() throws {
         let (group, service) = try makeService()
         group.engine.rules = Rules(level: 0)

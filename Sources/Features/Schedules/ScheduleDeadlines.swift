@@ -23,7 +23,7 @@ final class ScheduleDeadlines: TimedJob {
 
     func tick() {
         guard inFlightCount == 0, let workflows, workflows.group.isLeader, let schedules, !schedules.deadlines.isEmpty,
-            workflows.group.takesCommands
+            workflows.group.takesCommands, workflows.obstacleToUniqueKeys == nil
         else { return }
         let now = workflows.group.milliseconds
         var (due, byteCount): ([Schedule], Int) = ([], 0)

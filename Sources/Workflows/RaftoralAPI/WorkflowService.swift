@@ -75,13 +75,13 @@ struct WorkflowService {
                 "workflow type '\(request.type)'\(asked) is not registered on node \(node.id); it has: "
                     + registry.types.joined(separator: ", "))
         }
+        if let options = request.options, !accept(options, call) { return }
         guard workflows.obstacleToUniqueKeys == nil else {
             let deadline = node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
             return call.hold(while: { workflows.obstacleToUniqueKeys }, until: deadline, node.clock) {
                 self.start(call, request)
             }
         }
-        if let options = request.options, !accept(options, call) { return }
         let start = Command.Start(
             workflowID: request.workflowID.isEmpty ? "wf-" + node.makeRequestID() : request.workflowID,
             type: request.type,

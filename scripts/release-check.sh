@@ -31,6 +31,11 @@ churn() { make churn; }
 temporal() { make kills-temporal && make kills-deploy && make polls-temporal && make kills-orders; }
 # Each run has another seed.
 everything() { make everything && make everything && make everything; }
+failover() {
+    local python
+    scripts/deps.sh haproxy iproute2 nftables && make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral "$python" -B Tests/Python/one_bad_node.py
+}
 # Temporal's Web UI in Chromium. For a server that can pause workflows it has the button to cancel in a menu, where the check misses it.
 ui() {
     local folder python
@@ -51,7 +56,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate kills churn temporal everything ui address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate kills churn temporal everything failover ui address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -155,7 +155,7 @@ async def passes(setup, fault, duration, nodes):
     late = [second for second, outcome in zip(seconds, outcomes) if outcome is not True]
     pause = 0 if not late else math.inf if late[-1] == seconds[-1] else late[-1] + seconds.step
     ended = [n for n, node in nodes.items() if node.process.poll() is not None]
-    print(f"{setup}, node {bad} {fault}: pause {pause} s; {len(late)} of {len(seconds)} late; ended nodes: {ended}", flush=True)
+    print(f"{setup}, node {bad} {fault}: pause {pause} s; late starts: {late}; ended nodes: {ended}", flush=True)
     is_in_time = pause <= OTHER_BOUNDS.get((setup, fault), PAUSE_SECONDS_MAX)
     return is_in_time and False not in outcomes and not working.done() and ended == [bad] * (fault in ("killed", "frozen"))
 

@@ -33,7 +33,8 @@ class Scene:
         return self.stub.StartWorkflowExecution(request, timeout=PATIENCE).run_id
 
     def listed(self, query):
-        return {run.run_uuid for run in self.node.workflows.ListWorkflows(pb.ListWorkflowsRequest(query=query)).workflows}
+        page = self.node.workflows.ListWorkflows(pb.ListWorkflowsRequest(query=query), timeout=PATIENCE)
+        return {run.run_uuid for run in page.workflows}
 
 
 @pytest.fixture

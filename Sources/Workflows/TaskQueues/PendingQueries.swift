@@ -39,7 +39,7 @@ final class PendingQueries {
     /// A queue that nobody has polled for this long has no worker.
     private static let workerSilence = Nanoseconds.seconds(20)
     /// The failure in the error of a query. With a larger one, the caller gets only the message.
-    fileprivate static let failureByteCountMax = 40 << 10
+    fileprivate static let queryFailureByteCountMax = 40 << 10
 
     init(node: NodeContext, dispatcher: TaskDispatcher) {
         self.node = node
@@ -242,7 +242,7 @@ extension ServiceCall {
     func failQuery(_ reason: String, _ failure: [UInt8] = []) {
         // The trailers have the reason twice, and the failure repeats it. A client that finds them too large reports neither.
         let isLong = reason.utf8.count > GRPCStatus.messageByteCountMax / 2
-        let fits = failure.count <= (isLong ? GRPCStatus.messageByteCountMax : PendingQueries.failureByteCountMax)
+        let fits = failure.count <= (isLong ? GRPCStatus.messageByteCountMax : PendingQueries.queryFailureByteCountMax)
         fail(
             GRPCStatus(.invalidArgument, reason),
             details: StatusDetails(

@@ -8,6 +8,7 @@ from nodes import leader_and_followers
 from page_browser import Tab, launch_browser
 from playwright.sync_api import expect
 from temporal_player import Player
+from url_server import URLServer
 
 ROLES = {"board": "reader", "deploy": "operator", "shop": "operator:shop"}
 browser = pytest.fixture(scope="module")(launch_browser)
@@ -33,6 +34,25 @@ def test_an_empty_cluster_says_how_to_begin_and_namespaces_stay_apart(browser, p
         tab.expects_refusals = True
         tab.open("overview", ns="missing")
         tab.shows("Choose a namespace", "missing")
+
+
+def test_the_overview_sends_a_lost_webhook_again_and_leads_to_a_stopped_schedule(browser, processes):
+    node = processes.node("--bootstrap", "--in-memory", "--allow-url", "http://127.0.0.1:*").wait_until_running()
+    p = Player(node.channel, "lost")
+    action = {"workflow_id": "n", "workflow_type": {"name": "N"}, "task_queue": p.queue, "workflow_run_timeout": {"seconds": 1}}
+    schedule = {"spec": {}, "action": {"start_workflow": action}, "policies": {"pause_on_failure": True}}
+    p.until(lambda _: True, "CreateSchedule", schedule_id="nightly", schedule=schedule, initial_patch={"trigger_immediately": {}})
+    with URLServer() as server, Tab(browser, node) as tab:
+        p.start(completion_callbacks=[{"nexus": {"url": server.url}}])
+        p.terminate()
+        server.next().answer(400)
+        tab.open("overview")
+        tab.shows("1 schedule starts nothing. 1 callback was given up.")
+        tab.begin("Send again…")
+        tab.confirm()
+        server.next().answer(200)
+        tab.main.get_by_role("link", name="See schedule").click()
+        tab.shows("nightly", "Unpause")
 
 
 def test_tokens_and_roles_apply(browser, processes, tmp_path):

@@ -231,7 +231,7 @@ def test_the_backlog_of_a_silent_path_delays_no_other_path(processes, server):
 def test_an_authority_that_is_only_in_the_systems_bundle_is_trusted(processes, tmp_path):
     certificates, bundle = make_certificates(tmp_path / "certs", NAMES="localhost"), "/etc/ssl/certs/ca-certificates.crt"
     mounted = ("unshare", "--mount", "sh", "-c", f'mount --bind "$0" {bundle} && exec "$@"', str(certificates / "ca.pem"))
-    if subprocess.run([*mounted, "true"], capture_output=True).returncode:
+    if subprocess.run([*mounted, "true"], capture_output=True, check=False).returncode:
         pytest.skip("it needs Debian's bundle, and a mount namespace of its own")
     node = processes.node("--bootstrap", "--in-memory", "--allow-url", "https://localhost:*", prefix=mounted).wait_until_running()
     with URLServer(certificates) as server:

@@ -106,7 +106,7 @@ def test_a_callback_that_overtakes_the_answer_starts_the_operation_first(p):
 
 def test_callbacks_pass_through_continue_as_new_retries_and_resets(p):
     start_async(p, retry_policy={"initial_interval": SHORT})
-    p.handle(command("continue_as_new_workflow_execution", backoff_start_interval=SHORT))
+    p.handle(command("continue_as_new_workflow_execution", backoff_start_interval=SHORT, retry_policy={"initial_interval": SHORT}))
     p.handle(command("fail_workflow_execution", failure={"message": "once more"}))
     p.handle()
     # This one is attached after the point of the reset.

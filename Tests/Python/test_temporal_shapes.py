@@ -44,7 +44,7 @@ EXCEPTIONS = {
         "ActivityExecution*Info.state_*", "ActivityExecutionInfo.sdk_*", "SearchAttributes.indexed_fields/TemporalNamespaceDivision",
     ],
     "is left over from the HTTP request by which Temporal's server calls itself": [
-        "Request.header/nexus-*", "Request.header/Request-Timeout", "Request.header/user-agent", "Request.header/content-length",
+        "Request.header/nexus-*", "Request.header/user-agent", "Request.header/content-length",
     ],
     "describes how Temporal's server stores a Nexus operation without a workflow": ["NexusOperationExecution*Info.state_size_bytes"],
     "is a search attribute that we do not set": [

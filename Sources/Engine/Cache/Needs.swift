@@ -246,7 +246,7 @@ extension Execution {
         case .childEnd(let end): [.index(end.run)]
         case .parentClosed(let closed): names(closed.child)
         case .loan(let loan):
-            names(.init(workflowID: loan.workflowID)) + (loan.step == .giveBack ? [.index(state.parent?.run ?? 0)] : [])
+            names(.init(workflowID: loan.workflowID)) + (loan.step == .repay ? [.index(state.parent?.run ?? 0)] : [])
         case .adoption(let adoption):
             names(.init(workflowID: adoption.child.execution.workflowID, runID: adoption.runID))
         case .completion(let completion): [completion.caller.name]

@@ -19,13 +19,13 @@ extension Execution {
     }
 
     /// The run ends with a borrowed slot. A successor that takes the slot takes the loan, too.
-    func giveSlotBack() {
+    func repayLoan() {
         // Its own child has to give the slot back first.
         guard state.lentIndex == 0 else { return }
         if let successor, successor.initiator != .cronSchedule, passesSlot(to: successor.state.request) {
             (successor.state.borrowedIndex, state.borrowedIndex) = (state.borrowedIndex, 0)
         } else {
-            send(.giveBack, to: state.parent?.execution ?? execution)
+            send(.repay, to: state.parent?.execution ?? execution)
         }
     }
 
@@ -50,7 +50,7 @@ extension ExecutionMachine {
         switch loan.step {
         case .ask: if let receiver { ask(receiver, for: sender, &change) }
         case .lend: lend(from: sender, to: receiver, named: loan.workflowID, &change)
-        case .giveBack: giveBack(from: sender, to: receiver, &change)
+        case .repay: repay(from: sender, to: receiver, &change)
         case .unrecognized: return
         }
     }
@@ -96,7 +96,7 @@ extension ExecutionMachine {
         }
     }
 
-    private func giveBack(from child: Execution, to newest: Execution?, _ change: inout Change) {
+    private func repay(from child: Execution, to newest: Execution?, _ change: inout Change) {
         let loan = child.state.borrowedIndex
         update(child, &change) { child, _ in
             child.state.borrowedIndex = 0
@@ -108,7 +108,7 @@ extension ExecutionMachine {
         update(parent, &change) { parent, _ in
             parent.state.lentIndex = 0
             parent.offerSlot()
-            if !parent.isRunning, parent.state.borrowedIndex > 0 { parent.giveSlotBack() }
+            if !parent.isRunning, parent.state.borrowedIndex > 0 { parent.repayLoan() }
             return .done
         }
     }

@@ -2,7 +2,7 @@
 extension Rules {
     /// An attempt keeps its slot when its run ends. Before: the next one began while a worker still executed it.
     var keepsLingeringAttempts: Bool { isLevel8 }
-    /// A parent lends its slot to a child. Before: both could wait for ever.
+    /// A parent lends its slot to a child. Before: both could wait indefinitely.
     var lendsSlots: Bool { isLevel8 }
     /// Fairness keys take turns under a limit without an attribute. Before: the runs began in the order of their starts.
     var admitsFairly: Bool { isLevel8 }

@@ -237,7 +237,7 @@ public final class Execution {
         }
         if !state.operations.isEmpty { keepCancellations(change) }
         endWait()
-        if state.borrowedIndex > 0 { giveSlotBack() }
+        if state.borrowedIndex > 0 { repayLoan() }
         state.status = status
         state.closedMilliseconds = change.now
         state.closedIndex = change.index

@@ -11494,7 +11494,7 @@ static const ProtobufCEnumValue raftoral__engine__loan_step__enum_values_by_numb
 {
   { "LOAN_STEP_ASK", "RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_ASK", 0 },
   { "LOAN_STEP_LEND", "RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_LEND", 1 },
-  { "LOAN_STEP_GIVE_BACK", "RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_GIVE_BACK", 2 },
+  { "LOAN_STEP_REPAY", "RAFTORAL__ENGINE__LOAN_STEP__LOAN_STEP_REPAY", 2 },
 };
 static const ProtobufCIntRange raftoral__engine__loan_step__value_ranges[] = {
 {0, 0},{0, 3}
@@ -11502,8 +11502,8 @@ static const ProtobufCIntRange raftoral__engine__loan_step__value_ranges[] = {
 static const ProtobufCEnumValueIndex raftoral__engine__loan_step__enum_values_by_name[3] =
 {
   { "LOAN_STEP_ASK", 0 },
-  { "LOAN_STEP_GIVE_BACK", 2 },
   { "LOAN_STEP_LEND", 1 },
+  { "LOAN_STEP_REPAY", 2 },
 };
 const ProtobufCEnumDescriptor raftoral__engine__loan_step__descriptor =
 {

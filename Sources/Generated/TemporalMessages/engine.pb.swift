@@ -37,7 +37,7 @@ public enum QueueKind: ProtobufEnum {
 public enum LoanStep: ProtobufEnum {
     case ask
     case lend
-    case giveBack
+    case repay
     /// Of a later version of the contract.
     case unrecognized(Int32)
 
@@ -45,7 +45,7 @@ public enum LoanStep: ProtobufEnum {
         switch rawValue {
         case 0: self = .ask
         case 1: self = .lend
-        case 2: self = .giveBack
+        case 2: self = .repay
         default: self = .unrecognized(rawValue)
         }
     }
@@ -54,7 +54,7 @@ public enum LoanStep: ProtobufEnum {
         switch self {
         case .ask: 0
         case .lend: 1
-        case .giveBack: 2
+        case .repay: 2
         case .unrecognized(let number): number
         }
     }

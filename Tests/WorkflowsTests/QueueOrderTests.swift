@@ -202,6 +202,12 @@ final class QueueOrderTests: XCTestCase {
         }
         bench.terminate("parent")
         bench.group.save()
+        try bench.restart()
+        XCTAssertEqual(try bench.group.number("SELECT sum(count) FROM slot_counts"), 3, "workers still execute them")
+        for id in ["a/1", "b/3", "d/6"] {
+            _ = bench.group.apply(.endActivity(.init(target: .init(workflowID: "parent", activityID: id))))
+        }
+        bench.group.save()
         XCTAssertEqual(try bench.group.number("SELECT count(*) FROM slot_counts"), 0)
         XCTAssertEqual(bench.group.engine.namespaces.standard.slotCounts, SlotCounts())
     }

@@ -2,6 +2,7 @@
 
 import asyncio
 import collections
+import itertools
 import shutil
 import signal
 import time
@@ -96,13 +97,14 @@ class Cluster:
     async def mistreat(self, calls, seconds):
         begin = time.monotonic()
         planned = [(begin + seconds / 4, self.replace), (begin + seconds / 2, self.restore)]
+        # They take turns, so that a short run has each kind, too.
+        kinds = [self.kill, self.kill, self.shut_down, self.freeze, self.kill_all]
+        others = itertools.cycle(self.chance.sample(kinds, len(kinds)))
         while time.monotonic() < begin + seconds or planned:
             await asyncio.sleep(self.chance.uniform(2, 7))
             leader, _ = await asyncio.to_thread(leader_and_followers, self.nodes)
             place = self.chance.choice([self.nodes.index(leader), self.chance.choice(ALL)])
-            fault = self.chance.choice([self.kill, self.kill, self.shut_down, self.freeze, self.kill_all])
-            if planned and time.monotonic() > planned[0][0]:
-                _, fault = planned.pop(0)
+            fault = planned.pop(0)[1] if planned and time.monotonic() > planned[0][0] else next(others)
             self.fault_counts[fault.__name__] += 1
             if fault == self.restore:
                 async with calls.held():

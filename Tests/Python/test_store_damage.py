@@ -6,6 +6,7 @@ import struct
 from contextlib import closing
 
 import grpc
+from many_runs import LoadedNode
 from nodes import leader_and_followers, wait_for
 from temporal_player import Player, command, payloads
 from test_damage import data, stop
@@ -105,3 +106,10 @@ def test_nothing_waits_for_the_runs_that_a_recovery_leaves_out(processes):
     assert [each.workflow_id for each in parent.describe().pending_children] == ["kept"]
     for name in ("deleted", "reused"):
         assert parent.attempt("DescribeWorkflowExecution", execution={"workflow_id": name}).code == grpc.StatusCode.NOT_FOUND
+
+
+def test_verify_compares_a_large_state_in_parts(processes):
+    loaded = LoadedNode(processes)
+    loaded.start(36, 1_000_000)
+    found = json.loads(loaded.command("cluster", "verify", "--output", "json"))
+    assert (found["runCount"], loaded.node.group().applied_index) == (36, found["index"] + 1)

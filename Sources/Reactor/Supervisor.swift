@@ -1,5 +1,6 @@
 import Glibc
 import RaftoralBase
+import RaftoralCUVShims
 
 /// The service manager that has started this process, as sd_notify(3) describes it. Confined to the loop.
 ///
@@ -61,7 +62,7 @@ private final class NotificationSocket: Sendable {
         guard name.hasPrefix("/") || name.hasPrefix("@"),
             name.utf8.count <= MemoryLayout.size(ofValue: sockaddr_un().sun_path)
         else { return nil }
-        let descriptor = socket(AF_UNIX, Int32(SOCK_DGRAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue), 0)
+        let descriptor = raftoral_open_local_datagrams()
         guard descriptor >= 0 else { return nil }
         self.descriptor = descriptor
         path = name.hasPrefix("@") ? [0] + name.utf8.dropFirst() : Array(name.utf8)

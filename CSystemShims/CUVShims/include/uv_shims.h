@@ -39,3 +39,7 @@ void raftoral_release_memory(void);
 int raftoral_open_wake(void);
 void raftoral_send_wake(int descriptor);
 void raftoral_take_wake(int descriptor);
+
+/// A datagram socket of the Unix domain that never blocks; -1 and errno when there is none. Swift finds the constants for it only
+/// for some orders in which Glibc and libuv are imported.
+int raftoral_open_local_datagrams(void);

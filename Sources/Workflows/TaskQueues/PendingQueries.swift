@@ -207,7 +207,7 @@ final class PendingQueries {
         } else if let reason = Validation.payload(result.answer.count) {
             query.call.failQuery(reason)
         } else {
-            query.call.respond(query.run.queryResponse(result.answer))
+            query.call.respond(query.run.queryResponse(result.answer, for: query.call))
         }
         return true
     }

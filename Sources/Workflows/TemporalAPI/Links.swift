@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralRouter
 import RaftoralTemporalMessages
 
 // Answers say which event a call has led to. Callers put these links into their own histories.
@@ -22,8 +23,9 @@ extension Temporal.WorkflowExecution {
 }
 
 extension Execution {
-    func queryResponse(_ result: [UInt8]) -> Temporal.QueryWorkflowResponse {
-        .init(queryResult: result, link: link(reason: "Query processed"))
+    func queryResponse(_ result: [UInt8], for call: any ServiceCall) -> Temporal.QueryWorkflowResponse {
+        // The command line has no use for the link, and would print it beside the result.
+        .init(queryResult: result, link: call.clientName == "temporal-cli" ? nil : link(reason: "Query processed"))
     }
 
     func queryRejection(_ status: Temporal.WorkflowExecutionStatus) -> Temporal.QueryWorkflowResponse {

@@ -201,7 +201,7 @@ struct TemporalService {
             let reason = "the Swift workflow has published no '\(query.queryType)': check the name, or ask later"
             return call.failQuery(reason, Temporal.Failure(message: reason, source: "Swift").encoded())
         }
-        call.respond(run.queryResponse((value ?? .null).list))
+        call.respond(run.queryResponse((value ?? .null).list, for: call))
     }
 }
 

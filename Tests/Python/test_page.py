@@ -318,7 +318,7 @@ def test_a_problem_of_the_overview_is_retried_as_a_batch_job(tab, player, by):
 def test_selected_runs_and_all_of_a_filter_get_batch_jobs(tab, player, by):
     def run_job(action, count, **fields):
         tab.begin(action, reason=f"{action} {player.name}", **fields)
-        tab.shows(f"This acts on {count} run", within=tab.dialog)
+        tab.shows(f"This acts on {count} {'workflow' if action == 'Reset' else 'running workflow'}", within=tab.dialog)
         tab.confirm(by)
         if by == "command":
             tab.open("batches")

@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 /// gets a task or a query of a run from before, it gets an eviction task, and has to answer that.
 ///
 /// Only the leader knows who has answered. A new leader asks again, which costs the worker one more replay.
-/// docs/internals/decisions/0030-eviction-tasks.md has the reasons.
+/// docs/internals/decisions/0027-eviction-tasks.md has the reasons.
 final class StaleCaches {
     private struct Key: Hashable {
         let namespace: Namespace.Number

@@ -25,6 +25,6 @@ if ((${#missing[@]})); then
     fi
 fi
 if ! command -v swift >/dev/null; then
-    echo "deps: the Swift toolchain (6.3 or newer) is missing: see https://www.swift.org/install/linux/" >&2
+    echo "deps: the Swift toolchain (6.2.3 or newer) is missing: see https://www.swift.org/install/linux/" >&2
     exit 1
 fi

@@ -226,7 +226,15 @@ public final class Cluster {
 
     private func stepIntoReserve(_ proposals: Message, _ group: RaftGroup) {
         var message = proposals
-        message.entries.removeAll { !disk.mayUseReserve($0.data.dropFirst(ProposalEnvelope.byteCount), in: group) }
+        var byteCount = 0
+        // A large command must not take the small ones of the same message with it.
+        message.entries = proposals.entries.filter { entry in
+            let isKept =
+                disk.refusal(ofByteCount: byteCount + entry.data.count, in: group) == nil
+                || disk.mayUseReserve(entry.data.dropFirst(ProposalEnvelope.byteCount), in: group)
+            if isKept { byteCount += entry.data.count }
+            return isKept
+        }
         if !message.entries.isEmpty { group.step(message, milliseconds: time.stampMilliseconds(for: group)) }
     }
 

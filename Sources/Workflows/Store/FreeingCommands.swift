@@ -11,6 +11,9 @@ extension EngineMachine {
         case .own(.variableDelete)?, .own(.settings)?: return true
         case .execution(.batchStep(let step), _, _)?:
             return step.commands.allSatisfy { (try? ExecutionCommand(stored: $0))?.helpsToFreeSpace == true }
+        // A run that has ended keeps its rows until its messages, callbacks and attempts are over.
+        case .execution(.advance(let advance), _, _)? where engine.run(advance.run)?.isRunning == false: return true
+        case .execution(.endNexusAttempt(let end), _, _)?: return engine.run(end.run)?.isRunning == false
         case .execution(let command, _, _)?: return command.helpsToFreeSpace
         default: return false
         }

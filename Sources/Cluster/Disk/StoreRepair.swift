@@ -71,11 +71,12 @@ final class StoreRepair {
         if node.clock.now >= askAt, !receiver.isBusy(with: group) { ask() }
     }
 
-    /// Nothing has needed the page yet. So the node continues to serve as long as nobody could repair it.
+    /// Nothing has needed the page yet. So the node continues to serve as long as no new store could arrive.
     private func watchScrub() {
         scrub.tick()
         guard let damage = scrub.damage else { return disk.recordLatentDamage(nil, of: group.id) }
-        if sources.contains(where: { peers.isAlive($0, node.clock.now) }), takesCare(of: damage) { return }
+        let hasSpace = group.id == .membership || disk.reserve.hasSpaceForCopy
+        if hasSpace, sources.contains(where: { peers.isAlive($0, node.clock.now) }), takesCare(of: damage) { return }
         disk.recordLatentDamage(damage, of: group.id)
     }
 

@@ -43,7 +43,8 @@ final class LastCallbacks {
 
     /// Successors have higher indexes, so one pass meets them, too.
     private func endRuns(after first: LogIndex) {
-        workflows.runs.scan(for: call, mayBeStale: true) { [namespace] database throws(StorageError) in
+        workflows.runs.scan(for: call, mayBeStale: !workflows.group.takesCommands) {
+            [namespace] database throws(StorageError) in
             try Self.deletions(in: namespace, after: first, database)
         } completion: { [self] (last, deletions) in
             guard let last, workflows.engine.namespaces[number: namespace] != nil else { return awaitDeliveries() }
@@ -97,12 +98,13 @@ final class LastCallbacks {
     /// A caller in this cluster always takes its result. A URL gets one attempt, as when a single workflow is deleted.
     private func awaitDeliveries() {
         let clock = workflows.node.clock
-        workflows.runs.scan(for: call, mayBeStale: true) { [namespace] database throws(StorageError) in
+        workflows.runs.scan(for: call, mayBeStale: !workflows.group.takesCommands) {
+            [namespace] database throws(StorageError) in
             try Self.undelivered(in: namespace, database)
         } completion: { [self] (count, hasCallers) in
             if count < fewest.count { fewest = (count, clock.now) }
             let isLate = clock.now >= fewest.since + .milliseconds(Self.lastCallbackMillisecondsMax)
-            if count == 0 || isLate && (!hasCallers || workflows.group.diskProblem != nil) { return completion() }
+            if count == 0 || isLate && (!hasCallers || !workflows.group.takesCommands) { return completion() }
             _ = clock.schedule(after: .milliseconds(100)) { [self] in awaitDeliveries() }
         }
     }

@@ -166,7 +166,8 @@ final class SchedulesTests: XCTestCase {
             $0.policies.pauseOnFailure = true
         }
         bench.pass(to: 1_020)
-        try bench.answer(.continueAsNewWorkflowExecutionCommandAttributes(.init(retryPolicy: .init(maximumAttempts: 2))))
+        let retries = Temporal.RetryPolicy(maximumAttempts: 2)
+        try bench.answer(.continueAsNewWorkflowExecutionCommandAttributes(.init(retryPolicy: retries)))
         try bench.fail()
         XCTAssertEqual(bench.times, [1_010, 1_010, 1_010])
         XCTAssertFalse(bench.progress.state.paused)

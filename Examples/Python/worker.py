@@ -83,9 +83,8 @@ async def connect() -> Client:
     options = ClientConfig.load_client_connect_config()
     options.setdefault("target_host", "127.0.0.1:5001")
     # Use all nodes of a DNS name, and leave one that answers no ping.
-    options["dns_load_balancing_config"] = DnsLoadBalancingConfig()
-    options["keep_alive_config"] = KeepAliveConfig(interval_millis=10_000, timeout_millis=5_000)
-    return await Client.connect(**options)
+    pings = KeepAliveConfig(interval_millis=10_000, timeout_millis=5_000)
+    return await Client.connect(**options, dns_load_balancing_config=DnsLoadBalancingConfig(), keep_alive_config=pings)
 
 
 async def main() -> None:

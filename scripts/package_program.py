@@ -56,7 +56,9 @@ class Program:
 
     def _license_files(self) -> Iterator[tuple[str, Path]]:
         toolchain = Path(json.loads(output("swift", "-print-target-info"))["paths"]["runtimeResourcePath"]).parents[1]
-        yield "The Swift runtime, Dispatch and Foundation", toolchain / "share/swift/LICENSE.txt"
+        # Debian's toolchain is in /usr/libexec/swift, and has its license where all of Debian's packages do.
+        own, debian = toolchain / "share/swift/LICENSE.txt", toolchain / "../../share/doc/swiftlang/copyright"
+        yield "The Swift runtime, Dispatch and Foundation", own if own.exists() else debian
         checkouts = next(path for folder in [*self.path.parents, ROOT / ".build"] if (path := folder / "checkouts").is_dir())
         for name in SWIFT_PACKAGES:
             for path in [checkouts / name / "LICENSE.txt", *(checkouts / name).glob("NOTICE*")]:

@@ -139,7 +139,7 @@ extension Finding {
             reason: .runsFail, namespace: type.namespace, count: failed.lately,
             summary:
                 "\(failed.lately) of the last \(ended.lately) runs of \(type.type.shortened(to: 100)) have failed or timed out.\(before)",
-            remedy: "Look at their failures, and at what was deployed. After a fix, a batch reset runs them again.",
+            remedy: "Check their failures and the last deployment. After a fix, a batch reset runs them again.",
             query: "WorkflowType = \(Explanation.quoted(type.type)) AND ExecutionStatus IN ('Failed', 'TimedOut')"
                 + " AND CloseTime >= '\(CivilDate.text(seconds: max(0, first) / 1_000))'",
             workflowTypes: [type.type])

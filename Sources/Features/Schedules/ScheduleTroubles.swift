@@ -31,7 +31,7 @@ struct ScheduleTrouble: Equatable, Sendable {
 }
 
 extension Schedules {
-    /// The schedules that start nothing, the oldest trouble first. It does not look at the healthy ones.
+    /// The schedules that start nothing, the oldest trouble first. It reads no healthy schedule.
     /// - Parameter now: in milliseconds.
     func troubles(at now: Int64) -> [ScheduleTrouble] {
         suspects.compactMap { self[$0]?.trouble(at: now) }.ordered {

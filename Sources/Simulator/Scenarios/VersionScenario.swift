@@ -117,7 +117,7 @@ final class VersionScenario: Scenario {
         }
     }
 
-    /// Each run comes to rest first: an attempt that outlives it would keep its version draining.
+    /// Each run becomes idle first: an attempt that outlives it would keep its version draining.
     private func terminate(_ ids: ArraySlice<String>, then next: @escaping () -> Void) {
         guard let id = ids.first else { return next() }
         let request = Temporal.DescribeWorkflowExecutionRequest(namespace: "default", execution: .init(workflowID: id))

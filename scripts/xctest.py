@@ -36,10 +36,10 @@ class Outcome:
     problem: str = ""
 
 
-def listed_classes(program: str) -> collections.Counter[str]:
-    """The number of tests of each MODULE.CLASS."""
+def listed_classes(program: str, pattern: str) -> collections.Counter[str]:
+    """The number of tests of each MODULE.CLASS that matches the pattern."""
     listed = subprocess.run([program, "--list-tests"], stdout=subprocess.PIPE, text=True, check=True).stdout
-    return collections.Counter(re.findall(r"^([^\s/]+)/\S+$", listed, re.MULTILINE))
+    return collections.Counter(name for name in re.findall(r"^([^\s/]+)/\S+$", listed, re.MULTILINE) if re.search(pattern, name))
 
 
 def run_class(program: str, name: str, count: int, log: pathlib.Path) -> Outcome:
@@ -83,10 +83,11 @@ def main() -> int:
     parser.add_argument("program", help="the built raftoralPackageTests.xctest")
     parser.add_argument("logs", type=pathlib.Path, help="the folder for the output of each class")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="how many classes run at once")
+    parser.add_argument("--filter", default="", help="a regular expression that selects classes by MODULE.CLASS")
     arguments = parser.parse_args()
-    classes = listed_classes(arguments.program)
+    classes = listed_classes(arguments.program, arguments.filter)
     if not classes:
-        print(f"xctest: {arguments.program} lists no tests: build it with 'swift build --build-tests'", file=sys.stderr)
+        print(f"xctest: {arguments.program} has no test that matches '{arguments.filter}': see its --list-tests", file=sys.stderr)
         return 1
     arguments.logs.mkdir(parents=True, exist_ok=True)
     logs = {name: arguments.logs / f"{name}.log" for name in classes}

@@ -64,28 +64,30 @@ public struct FieldWriter: ~Copyable {
 
     // MARK: - Values without a key
 
+    /// Returns where the varint begins. The cursor is an argument, because each stored byte would force a reload of `start`.
     /// Precondition: 10 bytes are reserved.
-    @inlinable @inline(__always)
-    mutating func put(varint value: UInt64) {
-        if value < 0x80 {
-            start -= 1
-            start.pointee = UInt8(truncatingIfNeeded: value)
-            return
+    @inline(__always)
+    private static func put(_ value: UInt64, before end: UnsafeMutablePointer<UInt8>) -> UnsafeMutablePointer<UInt8> {
+        if _fastPath(value < 0x80) {
+            end[-1] = UInt8(truncatingIfNeeded: value)
+            return end - 1
         }
-        start -= Int(truncatingIfNeeded: UInt(truncatingIfNeeded: 70 &- value.leadingZeroBitCount) / 7)
-        var (place, rest) = (start, value)
-        while rest >= 0x80 {
-            place.pointee = UInt8(truncatingIfNeeded: rest) | 0x80
-            place += 1
+        // Up to 64 bits, this equals the number of bits divided by 7 and rounded up.
+        let first = end - (640 &- 9 &* value.leadingZeroBitCount) &>> 6
+        var (next, rest) = (first, value)
+        repeat {
+            next.pointee = UInt8(truncatingIfNeeded: rest) | 0x80
+            next += 1
             rest &>>= 7
-        }
-        place.pointee = UInt8(truncatingIfNeeded: rest)
+        } while rest >= 0x80
+        next.pointee = UInt8(truncatingIfNeeded: rest)
+        return first
     }
 
     @inline(never)
     public mutating func write(varint value: UInt64) {
         reserve(10)
-        put(varint: value)
+        start = Self.put(value, before: start)
     }
 
     public mutating func write(fixed32 value: UInt32) { withUnsafeBytes(of: value.littleEndian) { write($0) } }
@@ -136,8 +138,7 @@ public struct FieldWriter: ~Copyable {
     @inline(__always)
     private mutating func putHeader(_ field: UInt64, since mark: Int) {
         reserve(20)
-        put(varint: UInt64(truncatingIfNeeded: count &- mark))
-        put(varint: field &<< 3 | 2)
+        start = Self.put(field &<< 3 | 2, before: Self.put(UInt64(truncatingIfNeeded: count &- mark), before: start))
     }
 
     /// What `write` gives becomes the content of a field.
@@ -151,8 +152,7 @@ public struct FieldWriter: ~Copyable {
     @inline(never)
     public mutating func varint(_ field: UInt64, _ value: UInt64) {
         reserve(20)
-        put(varint: value)
-        put(varint: field &<< 3)
+        start = Self.put(field &<< 3, before: Self.put(value, before: start))
     }
 
     /// 0 is the default and not written.
@@ -180,9 +180,28 @@ public struct FieldWriter: ~Copyable {
     @inline(never)
     public mutating func text(_ field: UInt64, _ value: String) {
         let mark = count
-        write(value)
-        if _slowPath(memchr(start, 0, count &- mark) != nil) { replaceNUL(in: value, since: mark) }
+        if _slowPath(!value.utf8.span.withUnsafeBytes { write(withoutNUL: $0) }) { replaceNUL(in: value, since: mark) }
         putHeader(field, since: mark)
+    }
+
+    /// Returns false if a byte is 0. Most texts are so short that calls of `memcpy` and `memchr` cost more than the work.
+    @inline(__always)
+    private mutating func write(withoutNUL text: UnsafeRawBufferPointer) -> Bool {
+        guard let source = text.baseAddress, text.count >= 4, text.count <= 16 else {
+            write(text)
+            return memchr(start, 0, text.count) == nil
+        }
+        reserve(16)
+        start -= text.count
+        let target = UnsafeMutableRawPointer(start)
+        @inline(__always) func copy<Word: FixedWidthInteger & BitwiseCopyable>(_: Word.Type, at offset: Int) -> Bool {
+            let (word, ones): (Word, Word) = ((source + offset).loadUnaligned(as: Word.self), .max / 255)
+            (target + offset).storeBytes(of: word, as: Word.self)
+            return (word &- ones) & ~word & (ones &<< 7) == 0
+        }
+        // The first word and the last one may overlap.
+        if text.count < 8 { return copy(UInt32.self, at: 0) && copy(UInt32.self, at: text.count &- 4) }
+        return copy(UInt64.self, at: 0) && copy(UInt64.self, at: text.count &- 8)
     }
 
     @inline(never)

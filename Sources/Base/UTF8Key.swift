@@ -14,6 +14,7 @@ package struct UTF8Key: Hashable, Comparable, Sendable {
     }
 
     package func hash(into hasher: inout Hasher) {
+        if text.isEmpty { return }
         let isContiguous: Void? = text.utf8.withContiguousStorageIfAvailable {
             hasher.combine(bytes: UnsafeRawBufferPointer($0))
         }
@@ -22,11 +23,18 @@ package struct UTF8Key: Hashable, Comparable, Sendable {
 }
 
 extension String {
+    @inlinable @inline(__always)
     package func isExactly(_ other: String) -> Bool {
         // Short texts are within their two words, and copies of a long one point to the same storage.
-        typealias Words = (UInt64, UInt64)
-        if unsafeBitCast(self, to: Words.self) == unsafeBitCast(other, to: Words.self) { return true }
-        guard utf8.count == other.utf8.count else { return false }
+        if unsafeBitCast(self, to: (UInt64, UInt64).self) == unsafeBitCast(other, to: (UInt64, UInt64).self) {
+            return true
+        }
+        return utf8.count == other.utf8.count && hasBytes(of: other)
+    }
+
+    /// Precondition: both have the same length.
+    @usableFromInline
+    func hasBytes(of other: String) -> Bool {
         let isEqual = utf8.withContiguousStorageIfAvailable { left in
             other.utf8.withContiguousStorageIfAvailable { right in
                 guard let left = left.baseAddress, let right = right.baseAddress else { return true }

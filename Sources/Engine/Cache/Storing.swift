@@ -32,6 +32,15 @@ package struct StoredTotals {
 
 // Between the cache and the state store. None of this changes the replicated state: it happens at other times on each node.
 extension ExecutionMachine {
+    /// The changed runs that wait for a batch, beside the limit of the cache. Large runs count in full once they keep the cache
+    /// above that limit. This is asked for each entry, so it is one call that copies no limits.
+    package var unstored: (count: Int, byteCount: Int, cacheByteCountMax: Int) {
+        let isOverfull = cache.changedCount > 1 && cache.byteCount > limits.cacheByteCountMax
+        return (
+            cache.changedCount, isOverfull ? cache.pinnedByteCount : cache.changedByteCount, limits.cacheByteCountMax
+        )
+    }
+
     // MARK: - Writing
 
     /// Runs that have changed since the last time, with their new events. They stay in memory until `didStore`.

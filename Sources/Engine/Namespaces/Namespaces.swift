@@ -209,8 +209,9 @@ extension ExecutionMachine {
 
     package func exists(_ run: Execution, in namespace: Namespace?, at milliseconds: Int64) -> Bool {
         guard let namespace, !namespace.isDeleted else { return false }
-        if run.isRunning || !run.state.outbox.isEmpty || run.state.hasOpenCalls || run.state.keepsSlots { return true }
-        return !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
+        if run.isRunning { return true }
+        let isRetained = !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
+        return isRetained || !run.state.outbox.isEmpty || run.state.hasOpenCalls || run.state.keepsSlots
     }
 
     /// When the leader has to propose an entry, if only to tell the time: on an idle cluster nothing else may come.

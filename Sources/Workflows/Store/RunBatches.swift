@@ -28,23 +28,16 @@ struct RunBatches {
     init(indexes: [any RunIndex.Type]) { self.indexes = indexes }
 
     func wantsStoring(_ engine: ExecutionMachine) -> Bool {
-        if hasMore || engine.cache.changedCount >= Self.changedCountPerBatch { return true }
-        if changedByteCount(engine) > engine.limits.cacheByteCountMax / 8 { return true }
+        let (count, byteCount, byteCountMax) = engine.unstored
+        if hasMore || count >= Self.changedCountPerBatch || byteCount > byteCountMax / 8 { return true }
         guard let purge = engine.namespaces.purgeMilliseconds else { return false }
         return max(purge, milliseconds &+ ExecutionMachine.purgeIntervalMilliseconds) <= engine.newestMilliseconds
     }
 
     /// Changed runs cannot leave memory, so entries have to wait for the store.
     func isFull(_ engine: ExecutionMachine) -> Bool {
-        engine.cache.changedCount >= Self.changedCountPerBatch / 2 * 3
-            || changedByteCount(engine) > max(engine.limits.cacheByteCountMax / 8 * 3, 4 << 20)
-    }
-
-    /// Large runs count in full once they keep the cache above its limit.
-    private func changedByteCount(_ engine: ExecutionMachine) -> Int {
-        let cache = engine.cache
-        let isOverfull = cache.changedCount > 1 && cache.byteCount > engine.limits.cacheByteCountMax
-        return isOverfull ? cache.pinnedByteCount : cache.changedByteCount
+        let (count, byteCount, byteCountMax) = engine.unstored
+        return count >= Self.changedCountPerBatch / 2 * 3 || byteCount > max(byteCountMax / 8 * 3, 4 << 20)
     }
 
     mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {

@@ -62,6 +62,18 @@ final class FieldWriterTests: XCTestCase {
         }
     }
 
+    func test_aNULIsReplacedAtEachIndexOfATextOfEachLength() {
+        for count in 0...20 {
+            for index in 0...count {
+                func text(_ odd: String) -> String {
+                    (0..<count).map { $0 == index ? odd : String($0, radix: 36) }.joined()
+                }
+                let expected = Array(text("\u{FFFD}").utf8)
+                XCTAssertEqual(FieldWriter.encode { $0.text(1, text("\0")) }, [0x0A, UInt8(expected.count)] + expected)
+            }
+        }
+    }
+
     func test_aChangeOfASharedMessageLeavesItsCopies() {
         let first = Temporal.StartWorkflowExecutionRequest(workflowID: "a", taskQueue: .init(name: "q"))
         var second = first

@@ -96,6 +96,11 @@ extension Node {
         group == workflows.group.id ? workflows.engine : nil
     }
 
+    package func install(_ probe: CommandProbe) { workflows.machine.probe = probe }
+
+    /// Replaces the zone database of the machine, on which no seed may depend.
+    package func useZoneFiles(_ files: @escaping ZoneLoader.Files) { workflows.zones.files = files }
+
     public func savedInstance(of node: NodeID) -> SavedInstance { cluster.savedInstance(of: node) }
 
     /// Ends the node without telling any other.

@@ -88,6 +88,7 @@ final class SimulatedMember {
             guard life == self.life, state == .starting else { return started.abandon() }
             state = .running
             node = started
+            simulation.probe(started)
             simulation.joined(self, as: started.id, before: nodeID)
             nodeID = started.id
             let checker = simulation.checker

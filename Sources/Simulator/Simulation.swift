@@ -33,6 +33,8 @@ public struct SimulationStatistics: Sendable {
     public var scenarios = 0
     /// Those of them to which the rules with a time applied throughout.
     public var calmScenarios = 0
+    /// With `recordsCommands`: the kinds of commands that a node has accepted, such as `ExecutionCommand.reset`.
+    var acceptedCommands: Set<String> = []
     public var entries = 0
     public var leaders = 0
     public var installedSnapshots = 0

@@ -3,6 +3,7 @@ import RaftoralBase
 import RaftoralNode
 @_spi(Injected) import RaftoralRaft
 import RaftoralRuntime
+import RaftoralTemporalMessages
 
 /// What one run of the simulation does, besides what its seed decides.
 public struct SimulationOptions: Sendable {
@@ -41,6 +42,10 @@ public struct SimulationOptions: Sendable {
     @_spi(Injected) public var bugs: SimulatedBugs = []
     @_spi(Injected) public var nodeBugs: NodeInjectedBugs = []
     @_spi(Injected) public var coreBugs: InjectedBugs = []
+    /// An injected bug: every node applies the returned command instead of the one in its log.
+    var distortion: (@Sendable (ExecutionCommand) -> ExecutionCommand)?
+    /// Whether the statistics list the kinds of accepted commands, which takes time.
+    var recordsCommands = false
 
     public init(seed: UInt64) { self.seed = seed }
 

@@ -29,6 +29,8 @@ package final class EngineMachine: StateMachine {
     /// What applied entries have led to, until `Workflows` takes it.
     var effects = DoubleBuffer<ExecutionEffect>()
     var runtimeEffects: [Effect] = []
+    /// Only the simulator sets a probe.
+    package var probe: CommandProbe?
     private var newestEffectCount = 0
     /// An older program that finds the newest entry in the log, but not in the store, would misread the state.
     private var hasUrgentChange = false
@@ -116,11 +118,13 @@ package final class EngineMachine: StateMachine {
         case .own(let command):
             let (result, more) = engine.apply(command, context)
             proposed?.commandResult = result
+            probe?.didApply(command, result)
             collect(more)
             if case .settings = command { hasUrgentChange = true }
         case .execution(let command, let offers, let namespace):
             context.namespace = namespace
-            let (result, more) = engine.apply(command, context, offers: offers)
+            let (result, more) = engine.apply(probe?.distort(command) ?? command, context, offers: offers)
+            probe?.didApplyExecution(command, result)
             proposed?.executionResult = result
             collect(more)
             switch command {

@@ -1,0 +1,40 @@
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralModel
+@_spi(Simulation) import RaftoralNode
+import RaftoralTemporalMessages
+
+extension Simulation {
+    /// Makes the node report the commands that it accepts, and gives it the injected bug, as far as the options ask for either.
+    func probe(_ node: Node) {
+        guard options.recordsCommands || options.distortion != nil else { return }
+        node.install(
+            .init(
+                distort: options.distortion ?? { $0 },
+                didApply: { [weak self] command, result in
+                    switch result {
+                    case .refused, .duplicate: break
+                    default: self?.record(command, of: "WorkflowCommand")
+                    }
+                },
+                didApplyExecution: { [weak self] command, result in
+                    switch result {
+                    case .refused, .duplicate: break
+                    default: self?.record(command)
+                    }
+                }))
+    }
+
+    private func record(_ command: ExecutionCommand) {
+        // This command of the outer kind carries every command of the inner kind.
+        statistics.acceptedCommands.insert("WorkflowCommand.execution")
+        record(command, of: "ExecutionCommand")
+        guard case .completeWorkflowTask(let completion) = command else { return }
+        for attributes in completion.request.commands.compactMap(\.attributes) { record(attributes, of: "Command") }
+    }
+
+    private func record(_ command: some Sendable, of message: String) {
+        guard let name = Mirror(reflecting: command).children.first?.label else { return }
+        statistics.acceptedCommands.insert("\(message).\(name)")
+    }
+}

@@ -12,6 +12,8 @@ IMPORT = re.compile(r"^(?:@\w+(?:\(\w+\))? )*(?:\w+ )?import (?:(?:struct|class|
 # The functions of a C library are called in one module only.
 C_CALLS = {"uv_": "Reactor", "MHD_": "Reactor", "raftoral_curl_": "Reactor", "nghttp2_": "Transport", "http_parser_": "Transport", "protobuf_c_": "Protobuf", "sqlite3_": "Storage"}
 FORBIDDEN_CALL = re.compile(r"try!|fatalError\(|usleep\(|Thread\.sleep|as! ")
+# A dependency may change such a member in any release. The exception belongs to the standard library, whose ABI has it.
+UNDERSCORED_MEMBER = re.compile(r"\._(?!withUnsafeGuaranteedRef\b)[A-Za-z]\w*")
 LOGGER_CALL = re.compile(r"logger\.(trace|debug|info|notice|warning|error|critical|log)\(")
 # Others can cause the log lines of these modules. PeerLinks has a limiter of its own for each peer.
 RATE_LIMITED = {"Access", "Cluster", "Features", "Legacy", "Node", "Reactor", "Router", "Transport", "Workflows"}
@@ -47,6 +49,8 @@ def call_mistakes(line: str, folder: str, path: Path) -> Iterator[str]:
             yield f"{prefix}… is called outside of {module}"
     if found := FORBIDDEN_CALL.search(line):
         yield f"'{found[0].strip()}' traps or blocks the loop"
+    if not folder.startswith("Generated/") and (found := UNDERSCORED_MEMBER.search(line)):
+        yield f"'{found[0]}' is underscored: use documented API"
     if folder in RATE_LIMITED and path.name != "PeerLinks.swift" and LOGGER_CALL.search(line) and MIGRATION_LOG not in line:
         yield "the line passes the rate limit: use NodeContext.log"
 

@@ -34,7 +34,11 @@ package enum CommandSuggestion {
         word.closest(among: names, mistakeCountMax: min(2, word.count / 3))
     }
 
-    private static func name(_ command: any ParsableCommand.Type) -> String { command._commandName }
+    /// Returns the word that selects the command. Unless it is configured, the parser makes `set-current` of `SetCurrent`.
+    package static func name(_ command: any ParsableCommand.Type) -> String {
+        command.configuration.commandName
+            ?? String("\(command)".flatMap { $0.isUppercase ? "-" + $0.lowercased() : String($0) }.dropFirst())
+    }
 }
 
 extension String {

@@ -1,7 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 
-/// A command and its flags, as the parser describes them: `ToolInfoV0` of swift-argument-parser, which is no product of it.
+/// A command and its flags, as the parser's documented flag `--experimental-dump-help` describes them in JSON.
 struct CommandDescription: Decodable {
     struct Flag: Decodable {
         fileprivate struct Name: Decodable {
@@ -32,8 +32,11 @@ struct CommandDescription: Decodable {
     private var arguments: [Flag]?
 
     init(_ command: any ParsableCommand.Type) throws(SettingsFailure) {
+        var text = ""
+        // The parser delivers every kind of help as an error.
+        do { _ = try command.parseAsRoot(["--experimental-dump-help"]) } catch { text = command.message(for: error) }
         do {
-            self = try JSONDecoder().decode(Tool.self, from: Data(command._dumpHelp().utf8)).command
+            self = try JSONDecoder().decode(Tool.self, from: Data(text.utf8)).command
         } catch {
             throw SettingsFailure("The program cannot read the description of its flags: \(error).")
         }

@@ -85,7 +85,8 @@ struct Invocation {
         }
         var (command, depth) = (root, 0)
         for word in given {
-            guard let next = command.configuration.subcommands.first(where: { $0._commandName == word }) else { break }
+            guard let next = command.configuration.subcommands.first(where: { CommandSuggestion.name($0) == word })
+            else { break }
             (command, depth) = (next, depth + 1)
         }
         if command.configuration.subcommands.isEmpty { return (command, depth) }

@@ -102,4 +102,7 @@ place "$fresh" Sources/Page page_files.c
 mkdir "$fresh/methods"
 python3 -B scripts/messages/methods.py "$fresh/descriptors.bin" proto/methods.toml >"$fresh/methods/Methods.swift"
 place "$fresh/methods" $generated/Messages Methods.swift
+mkdir "$fresh/commands"
+python3 -B scripts/messages/commands.py $generated/TemporalMessages >"$fresh/commands/CommandSwitches.swift"
+place "$fresh/commands" Sources/Engine/Generated CommandSwitches.swift
 exit $outdated

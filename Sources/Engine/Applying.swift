@@ -63,16 +63,20 @@ extension ExecutionMachine {
     ) -> (result: ExecutionResult, effects: [ExecutionEffect]) {
         var context = context
         if admit(&context) != nil { return (.duplicate, []) }
-        if case .adoptFunctions(let adoption) = command { return (.done, convertRuns(adoption, context)) }
         var change = makeChange(context)
+        // Released logs rely on this entry delivering no message and dropping no piece of a reset.
+        if case .adoptFunctions(let adoption) = command {
+            convertRuns(adoption, &change)
+            return (.done, change.effects)
+        }
         // Most entries have a few.
         change.effects.reserveCapacity(4)
         resetPieces.dropAbandoned(at: change.now)
         var result = ExecutionResult.done
         do throws(ExecutionRejection) {
             guard enter(context.namespace) else { throw .namespaceNotFound(context.namespace) }
-            if let run = enter(Target(command)) {
-                change.allow(affordable(receivers(of: command, run), beside: run, lookUp))
+            if let run = enter(command.runTarget) {
+                change.allow(affordable(command.receivers(from: run), beside: run, lookUp))
             }
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
         } catch {
@@ -126,180 +130,18 @@ extension ExecutionMachine {
     func perform(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
         -> ExecutionResult
     {
-        switch command {
-        // The cluster has level 7 a moment before the engine has.
-        case .registerNamespace where !rules.readsStore, .updateNamespace where !rules.readsStore,
-            .delete where !rules.readsStore, .configureQueue where !rules.readsStore,
-            .deployment where !rules.readsStore, .runOptions where !rules.readsStore,
-            .putEndpoint where !rules.hasNexus, .startBatch where !rules.readsStore:
-            throw .outdated
-        case .pause where !rules.readsStore, .unpause where !rules.readsStore: throw .outdated
-        case .start(let start): return try apply(start, &change)
-        case .signal(let signal):
-            let found = try find(signal.request.workflowExecution)
-            let isRepeated = found.knowsSignal(signal.request.requestID, rules)
-            if isRepeated, !found.isRunning { return .done }
-            let run = try running(signal.request.workflowExecution)
-            try requireSpace(change)
-            return try update(run, &change) { run, change throws(ExecutionRejection) in
-                try run.signal(signal.request, &change)
-            }
-        case .cancel(let cancel):
-            let run = try find(cancel.request.workflowExecution, orNewestOf: cancel.request.firstExecutionRunID)
-            guard run.isRunning else { return .done }
-            return update(run, &change) { $0.requestCancel(cancel.request, &$1) }
-        case .terminate(let terminate):
-            let run = try running(
-                terminate.request.workflowExecution, orNewestOf: terminate.request.firstExecutionRunID)
-            return update(run, &change) { $0.terminate(terminate.request, &$1) }
-        case .startStandaloneOperation(let start): return try apply(start, &change)
-        case .cancelStandaloneOperation(let cancel): return try apply(cancel.request, &change)
-        case .terminateStandaloneOperation(let end): return try apply(end.request, &change)
-        case .deleteStandaloneOperation(let deletion): return try apply(deletion.request, &change)
-        case .pause(let pause):
-            return try update(running(pause.request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.pause(pause.request, &change)
-            }
-        case .unpause(let unpause):
-            return try update(running(unpause.request.run), &change) { run, change throws(ExecutionRejection) in
-                try run.unpause(unpause.request, &change)
-            }
-        case .startWorkflowTask(let start):
-            return try handOut(task(start.run), start.requestID, &change) { run, change throws(ExecutionRejection) in
-                try run.startWorkflowTask(start, &change)
-            }
-        case .returnWorkflowTask(let back):
-            return try update(task(back.token.run), &change) { run, change throws(ExecutionRejection) in
-                try run.returnWorkflowTask(back.token, &change)
-            }
-        case .reclaimTask(let reclaim):
-            let run = try task(reclaim.token.run)
-            return try handOut(run, reclaim.requestID, &change) { run, change throws(ExecutionRejection) in
-                try run.reclaim(reclaim.token, change)
-            }
-        case .completeWorkflowTask(let completion):
-            let run = try task(completion.token.run)
-            if !rules.readsStore, completion.request.commands.contains(where: \.startsChild) {
-                try requireCapacity(change)
-            }
-            return try update(run, &change) { run, change throws(ExecutionRejection) in
-                try run.completeWorkflowTask(completion, &change)
-            }
-        case .failWorkflowTask(let failure):
-            return try update(task(failure.token.run), &change) { run, change throws(ExecutionRejection) in
-                try run.failWorkflowTask(failure, &change)
-            }
-        case .startActivity(let start):
-            return try handOut(task(start.run), start.requestID, &change) { run, change throws(ExecutionRejection) in
-                try run.startActivity(start, &change)
-            }
-        case .returnActivity(let back):
-            if noteLingering(ActivityTarget(token: back.token), hasEnded: true, &change) { return .done }
-            return try update(task(back.token.run), &change) { run, change throws(ExecutionRejection) in
-                try run.returnActivity(back.token, &change)
-            }
-        case .endActivity(let end):
-            return try update(activityRun(end.target, hasEnded: true, &change), &change) {
-                run, change throws(ExecutionRejection) in
-                try run.endActivity(end, &change)
-            }
-        case .heartbeat(let heartbeat):
-            return try update(activityRun(heartbeat.target, hasEnded: false, &change), &change) {
-                run, change throws(ExecutionRejection) in
-                try run.heartbeat(heartbeat, &change)
-            }
-        case .raiseLevel(let raise):
-            let readStore = rules.readsStore
-            rules = Rules(level: max(rules.level, raise.level))
-            if rules.readsStore, !readStore { rememberAllRuns() }
-            if rules.fillsAllFields, !raise.clusterID.isEmpty {
-                namespaces.standard.record.id = raise.clusterID
-                namespaces.changed.insert(namespaces.standard.number)
-            }
-            return .done
-        case .announceQuery(let query):
-            return update(try task(query.run), &change) { $0.announce(query, &$1) }
-        case .advance(let advance):
-            guard let run = lookUp(.index(advance.run)) else { return .done }
-            change.former = advance.former
-            return update(run, &change) { $0.advance(&$1) }
-        case .update(let asked):
-            let run = try find(asked.request.workflowExecution, chain: asked.request.firstExecutionRunID)
-            if !run.knowsUpdate(asked.request.request?.meta?.updateID ?? "", rules) { try requireSpace(change) }
-            return try update(run, &change) { run, change throws(ExecutionRejection) in
-                try run.admit(asked.request, &change)
-                return .updating(run.id.index)
-            }
-        case .reset(let reset): return try apply(reset, &change)
-        case .resetPiece(let piece):
-            try resetPieces.add(piece, change)
-            return .done
-        case .resetStickyQueue(let reset):
-            return update(try running(reset.execution), &change) { $0.leaveStickyQueue(&$1) }
-        case .pauseActivity(let pause): return try control(.pause(pause.request), &change)
-        case .unpauseActivity(let unpause): return try control(.unpause(unpause), &change)
-        case .resetActivity(let reset): return try control(.reset(reset.request), &change)
-        case .activityOptions(let options): return try control(.options(options.request), &change)
-        case .startStandaloneActivity(let start): return try apply(start, &change)
-        case .cancelStandaloneActivity(let cancel): return try apply(cancel.request, &change)
-        case .terminateStandaloneActivity(let end): return try apply(end.request, &change)
-        case .deleteStandaloneActivity(let deletion): return try apply(deletion.request, &change)
-        case .deployment(let deployment): return try apply(deployment, &change)
-        case .runOptions(let options):
-            let run = try running(options.request.workflowExecution, orNewestOf: options.firstRunID)
-            return try update(run, &change) { run, change throws(ExecutionRejection) in
-                try run.changeOptions(options.request, in: scope, &change)
-            }
-        case .configureQueue(let settings):
-            try apply(settings, &change)
-            return .done
-        case .endCount(let end):
-            try apply(end, &change)
-            return .done
-        case .admit(let admission):
-            return try update(task(admission.run), &change) { run, change throws(ExecutionRejection) in
-                admission.onlyCounts ? run.countForLimit(rules) : try run.admit(&change)
-            }
-        case .putEndpoint(let put):
-            try endpoints.apply(put, namespaces, at: change.now)
-            return .done
-        case .deleteEndpoint(let deletion):
-            try endpoints.apply(deletion)
-            return .done
-        case .endNexusAttempt(let end):
-            try apply(end, &change)
-            return .done
-        case .resendCallbacks(let resend): return try apply(resend, &change)
-        case .completeOperation(let completion):
-            try apply(completion, &change)
-            return .done
-        case .batchStep(let step):
-            try apply(step, &change)
-            return .done
-        case .park(let park):
-            return update(try task(park.run), &change) { run, _ in run.park(at: park.eventCount) }
-        case .reportTrouble(let report):
-            return update(try task(report.run), &change) { run, change in run.apply(report, change) }
-        case .delete(let deletion):
-            try apply(deletion, &change)
-            return .done
-        case .registerNamespace(let new):
-            try namespaces.register(new.record)
-            return .done
-        case .updateNamespace(let update):
-            try namespaces.update(scope, update, at: change.now)
-            return .done
-        case .deleteNamespace(let deletion):
-            try apply(deletion, &change)
-            return .done
-        case .createSchedule, .updateSchedule, .patchSchedule, .deleteSchedule, .advanceSchedule, .timeZone:
-            return try applyToSchedules(command, &change)
-        default:
-            entryIndex = change.index
-            for component in components {
-                if let result = try component.apply(command, at: change.now, in: self) { return result }
-            }
-            throw .invalid("no feature of this program applies the command")
+        guard rules.admits(commandOfLevel: command.requiredLevel) else { throw .outdated }
+        return try command.apply(in: self, &change)
+    }
+
+    /// Applies a command that changes the state of a feature and no run.
+    func applyToComponent(_ command: ExecutionCommand, _ change: borrowing Change) throws(ExecutionRejection)
+        -> ExecutionResult
+    {
+        entryIndex = change.index
+        for component in components {
+            if let result = try component.apply(command, at: change.now, in: self) { return result }
         }
+        throw .invalid("no feature of this program applies the command")
     }
 }

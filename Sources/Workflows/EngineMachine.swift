@@ -127,11 +127,7 @@ package final class EngineMachine: StateMachine {
             probe?.didApplyExecution(command, result)
             proposed?.executionResult = result
             collect(more)
-            switch command {
-            case .raiseLevel, .adoptFunctions, .deleteNamespace, .delete, .deleteStandaloneActivity:
-                hasUrgentChange = true
-            default: break
-            }
+            if command.isStoredAtOnce { hasUrgentChange = true }
         }
     }
 

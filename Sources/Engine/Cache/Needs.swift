@@ -43,72 +43,8 @@ enum Target {
             ?? Self(activity.activityID, of: .init(workflowID: activity.workflowID, runID: activity.runID))
     }
 
-    private init(_ activityID: String, of run: Temporal.WorkflowExecution) {
+    init(_ activityID: String, of run: Temporal.WorkflowExecution) {
         self = run.workflowID.isEmpty ? .standalone(.activity, id: activityID, runID: run.runID) : Self(run)
-    }
-
-    init(_ command: ExecutionCommand) {
-        switch command {
-        case .start(let start): self = .workflow(id: start.request.workflowID, runID: "")
-        case .signal(let signal): self.init(signal.request.workflowExecution)
-        case .cancel(let cancel):
-            self.init(cancel.request.workflowExecution, orNewestOf: cancel.request.firstExecutionRunID)
-        case .terminate(let end): self.init(end.request.workflowExecution, orNewestOf: end.request.firstExecutionRunID)
-        case .startStandaloneOperation(let start):
-            self = .standalone(.operation, id: start.request.operationID, runID: "")
-        case .cancelStandaloneOperation(let cancel):
-            self = .standalone(.operation, id: cancel.request.operationID, runID: cancel.request.runID)
-        case .terminateStandaloneOperation(let end):
-            self = .standalone(.operation, id: end.request.operationID, runID: end.request.runID)
-        case .deleteStandaloneOperation(let deletion):
-            self = .standalone(.operation, id: deletion.request.operationID, runID: deletion.request.runID)
-        case .pause(let pause): self.init(pause.request.run)
-        case .unpause(let unpause): self.init(unpause.request.run)
-        case .update(let update): self.init(update.request.workflowExecution)
-        case .reset(let reset): self = .workflow(id: reset.request.workflowExecution?.workflowID ?? "", runID: "")
-        case .runOptions(let options): self.init(options.request.workflowExecution, orNewestOf: options.firstRunID)
-        case .deployment: self = .none
-        case .resetStickyQueue(let reset): self.init(reset.execution)
-        case .delete(let deletion): self.init(deletion.execution)
-        case .pauseActivity(let pause): self.init(pause.request.activityID, of: pause.request.run)
-        case .unpauseActivity(let unpause): self.init(unpause.request.activityID, of: unpause.request.run)
-        case .resetActivity(let reset): self.init(reset.request.activityID, of: reset.request.run)
-        case .activityOptions(let options): self.init(options.request.activityID, of: options.request.run)
-        case .startStandaloneActivity(let start): self = .standalone(.activity, id: start.request.activityID, runID: "")
-        case .cancelStandaloneActivity(let cancel):
-            self = .standalone(.activity, id: cancel.request.activityID, runID: cancel.request.runID)
-        case .terminateStandaloneActivity(let end):
-            self = .standalone(.activity, id: end.request.activityID, runID: end.request.runID)
-        case .deleteStandaloneActivity(let deletion):
-            self = .standalone(.activity, id: deletion.request.activityID, runID: deletion.request.runID)
-        case .completeWorkflowTask(let completion): self = .task(completion.token.run)
-        case .failWorkflowTask(let failure): self = .task(failure.token.run)
-        case .endActivity(let end): self.init(end.target)
-        case .heartbeat(let heartbeat): self.init(heartbeat.target)
-        case .startWorkflowTask(let start): self = .own(start.run)
-        case .startActivity(let start): self = .own(start.run)
-        case .returnWorkflowTask(let back): self = .own(back.token.run)
-        case .returnActivity(let back): self = .own(back.token.run)
-        case .reclaimTask(let reclaim): self = .own(reclaim.token.run)
-        case .advance(let advance): self = .own(advance.run)
-        case .announceQuery(let query): self = .own(query.run)
-        case .park(let park): self = .own(park.run)
-        case .reportTrouble(let report): self = .own(report.run)
-        case .admit(let admission): self = .own(admission.run)
-        case .putEndpoint, .deleteEndpoint: self = .none
-        case .endNexusAttempt(let end): self = .own(end.run)
-        case .resendCallbacks(let resend): self = .task(resend.run)
-        case .completeOperation(let end):
-            self = OperationReference(uncheckedToken: end.token).map { .caller($0.name) } ?? .none
-        case .batchStep(let step): self = step.subject.map(Self.init) ?? .none
-        case .configureQueue, .endCount, .startBatch, .endBatch: self = .none
-        case .advanceSchedule(let advance):
-            self = advance.workflowID.isEmpty ? .none : .workflow(id: advance.workflowID, runID: "")
-        case .createSchedule, .updateSchedule, .patchSchedule, .deleteSchedule, .timeZone: self = .none
-        case .searchAttributes, .adoptFunctions, .resetPiece, .raiseLevel, .registerNamespace, .updateNamespace,
-            .deleteNamespace:
-            self = .none
-        }
     }
 
     init(_ command: Command) {
@@ -150,24 +86,13 @@ extension ExecutionMachine {
     package func collectNeeds(
         of command: ExecutionCommand, in name: String, at milliseconds: Int64, _ needs: inout Needs
     ) {
-        if case .batchStep(let step) = command, let subject = step.subject {
-            return collectNeeds(of: subject, in: name, at: milliseconds, &needs)
-        }
         guard rules.readsStore, !cache.isComplete, let namespace = namespaces[name],
-            let target = Target(command).name(in: namespace.number)
+            let target = command.runTarget.name(in: namespace.number)
         else { return }
         let time = max(milliseconds, newestMilliseconds)
         let run = need(target, at: time, &needs)
-        if let run { _ = affordable(receivers(of: command, run), beside: run) { need($0, at: time, &needs) } }
-        guard case .reset(let reset) = command else { return }
-        var histories: [LogIndex] = []
-        readRuns(of: reset, in: namespace) {
-            need($0, at: time, &needs)
-        } hasHistory: { run in
-            if !run.history.isWhole { histories.append(run.id.index) }
-            return run.history.isWhole
-        }
-        needs.histories += histories
+        if let run { _ = affordable(command.receivers(from: run), beside: run) { need($0, at: time, &needs) } }
+        command.collectNeeds(in: namespace, of: self, at: time, &needs)
     }
 
     package func collectNeeds(of command: Command, at milliseconds: Int64, _ needs: inout Needs) {
@@ -186,41 +111,13 @@ extension ExecutionMachine {
     }
 
     @discardableResult
-    private func need(_ name: RunName, at milliseconds: Int64, _ needs: inout Needs) -> Execution? {
+    func need(_ name: RunName, at milliseconds: Int64, _ needs: inout Needs) -> Execution? {
         if let run = cache[name] { return exists(run, at: milliseconds) ? run : nil }
         if !cache.isAbsent(name) { needs.names.append(name) }
         return nil
     }
 
-    // MARK: - Receivers of messages
-
-    // An entry delivers messages only to these runs. They follow from the command and from the state of its run before the entry,
-    // so all replicas agree on them. The leader has further entries deliver the rest.
-
-    func receivers(of command: ExecutionCommand, _ run: Execution) -> [RunName] {
-        switch command {
-        case .advance: return run.receivers(of: run.state.outbox.lazy.compactMap(\.content))
-        case .terminate, .delete: return run.receiversOfEnd
-        case .batchStep(let step): return step.subject.map { receivers(of: $0, run) } ?? []
-        case .completeWorkflowTask(let completion):
-            var (messages, isEnd): ([OutgoingMessage.Content], Bool) = ([], false)
-            for command in completion.request.commands {
-                switch command.attributes {
-                case .startChildWorkflowExecutionCommandAttributes(let child): messages.append(.startChild(child))
-                case .signalExternalWorkflowExecutionCommandAttributes(let signal): messages.append(.signal(signal))
-                case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
-                    messages.append(.cancel(cancel))
-                case .completeWorkflowExecutionCommandAttributes, .failWorkflowExecutionCommandAttributes,
-                    .cancelWorkflowExecutionCommandAttributes, .continueAsNewWorkflowExecutionCommandAttributes:
-                    isEnd = true
-                default: continue
-                }
-            }
-            return run.receivers(of: messages) + (isEnd ? run.receiversOfEnd : [])
-        default: return []
-        }
-    }
-
+    /// As `EngineCommand.receivers`, for the commands of Swift workflows.
     func receivers(of command: Command, _ run: Execution) -> [RunName] {
         switch command {
         case .end: run.receiversOfEnd
@@ -254,7 +151,7 @@ extension Execution {
     }
 
     /// Of the first messages, as far as one entry can deliver them: it starts one child at most.
-    fileprivate func receivers(of messages: some Sequence<OutgoingMessage.Content>) -> [RunName] {
+    func receivers(of messages: some Sequence<OutgoingMessage.Content>) -> [RunName] {
         var (found, hasChild): ([RunName], Bool) = ([], false)
         for message in messages.prefix(ExecutionMachine.deliveryCountMax) {
             if case .startChild = message {
@@ -266,7 +163,7 @@ extension Execution {
         return found
     }
 
-    fileprivate var receiversOfEnd: [RunName] {
+    var receiversOfEnd: [RunName] {
         let callers = state.callbacks.isEmpty ? [] : callersOfEnd
         guard state.parent != nil || !state.children.isEmpty else { return callers }
         let children = state.children.lazy.filter { $0.parentClosePolicy != .abandon && !$0.execution.runID.isEmpty }

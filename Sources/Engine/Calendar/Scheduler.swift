@@ -25,7 +25,6 @@ extension ExecutionMachine {
     func applyToSchedules(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
         -> ExecutionResult
     {
-        guard rules.readsStore else { throw .outdated }
         guard let scheduler else { throw .invalid("no feature of this program applies the command") }
         let entry = ScheduleEntry(index: change.index, milliseconds: change.now, namespace: scope)
         try scheduler.apply(command, entry, in: self) { inner in

@@ -40,7 +40,6 @@ extension ExecutionMachine {
     func apply(_ resend: ExecutionCommand.ResendCallbacks, _ change: inout Change) throws(ExecutionRejection)
         -> ExecutionResult
     {
-        guard rules.resendsCallbacks else { throw .outdated }
         guard let run = lookUp(.index(resend.run)), run.space === scope, !run.state.isDeleted else {
             throw .notFound("the run of these callbacks is deleted")
         }

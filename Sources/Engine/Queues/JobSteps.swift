@@ -62,7 +62,7 @@ extension ExecutionMachine {
     )
         throws(ExecutionRejection)
     {
-        guard !step.newestRunID.isEmpty, case .workflow(let id, "") = Target(command) else { return }
+        guard !step.newestRunID.isEmpty, case .workflow(let id, "") = command.runTarget else { return }
         let newest = try find(.init(workflowID: id))
         guard newest.state.runID != step.newestRunID else { return }
         // This ends the chain, which could otherwise stay ahead of the job indefinitely.

@@ -13,6 +13,11 @@ public struct Rules: Equatable, Sendable {
     /// Only the files of this folder use it.
     var isLevel8: Bool { level >= Version.correctionsLevel }
 
+    /// The level of a command that the engine applies at every level.
+    static let anyLevel: UInt32 = 0
+
+    func admits(commandOfLevel required: UInt32) -> Bool { level >= required }
+
     // MARK: - Level 7: progress
 
     /// After events have spoilt a workflow task, the next one keeps signals out. Before: a busy run could never end.

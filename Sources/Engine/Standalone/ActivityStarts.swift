@@ -7,7 +7,6 @@ extension ExecutionMachine {
     func apply(
         _ start: ExecutionCommand.StartStandaloneActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        guard rules.readsStore else { throw .outdated }
         let request = start.request
         if scope.record.isDeprecated { throw .namespaceDeprecated(scope.name) }
         if let reason = request.searchAttributes?.problem(searchAttributes) { throw .invalid(reason) }

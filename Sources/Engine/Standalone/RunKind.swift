@@ -58,8 +58,6 @@ extension ExecutionMachine {
     }
 
     func find(_ kind: RunKind, id: String, runID: String) throws(ExecutionRejection) -> Execution {
-        // The cluster has level 7 a moment before the engine has.
-        guard rules.readsStore else { throw .outdated }
         guard let run = lookUp(kind, id: id, runID: runID) else { throw .unknown(kind, id: id) }
         return run
     }

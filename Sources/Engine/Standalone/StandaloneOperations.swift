@@ -8,7 +8,6 @@ extension ExecutionMachine {
     func apply(
         _ start: ExecutionCommand.StartStandaloneOperation, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        guard rules.hasNexus else { throw .outdated }
         let request = start.request
         if let last = lookUp(.operation, id: request.operationID), try request.gets(last) {
             return .started(last.id.index, runID: last.state.runID, isNew: false)

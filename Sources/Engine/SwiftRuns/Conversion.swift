@@ -23,9 +23,8 @@ public protocol FormerRuns: AnyObject {
 
 extension ExecutionMachine {
     /// Makes a history for each run from its checkpoints.
-    func convertRuns(_ command: ExecutionCommand.AdoptFunctions, _ context: ApplyContext) -> [ExecutionEffect] {
+    func convertRuns(_ command: ExecutionCommand.AdoptFunctions, _ change: inout Change) {
         let given = formerRuns?.handOver(limit: Int(command.count), in: self) ?? []
-        var change = makeChange(context)
         for function in given {
             if function.status == .timedOut, !command.keepsTimeoutReasons { function.failure = "" }
             let run = Execution(function, runID: change.makeRunID("\(function.id)"))
@@ -34,7 +33,6 @@ extension ExecutionMachine {
             didChange(run, &change)
         }
         forgetEndedRuns(&change)
-        return change.effects
     }
 }
 

@@ -1,3 +1,4 @@
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralTemporalMessages
 
@@ -10,32 +11,11 @@ extension EngineMachine {
         switch ProposedCommand.Content(payload) {
         case .own(.variableDelete)?, .own(.settings)?: return true
         case .execution(.batchStep(let step), _, _)?:
-            return step.commands.allSatisfy { (try? ExecutionCommand(stored: $0))?.helpsToFreeSpace == true }
+            return step.commands.allSatisfy { (try? ExecutionCommand(stored: $0))?.freesSpace == true }
         // A run that has ended keeps its rows until its messages, callbacks and attempts are over.
         case .execution(.advance(let advance), _, _)? where engine.run(advance.run)?.isRunning == false: return true
         case .execution(.endNexusAttempt(let end), _, _)?: return engine.run(end.run)?.isRunning == false
-        case .execution(let command, _, _)?: return command.helpsToFreeSpace
-        default: return false
-        }
-    }
-}
-
-extension ExecutionCommand {
-    fileprivate var helpsToFreeSpace: Bool {
-        switch self {
-        case .delete, .deleteNamespace, .deleteSchedule, .deleteStandaloneActivity, .deleteStandaloneOperation,
-            .terminate, .terminateStandaloneActivity, .terminateStandaloneOperation, .updateNamespace, .endBatch,
-            .raiseLevel:
-            return true
-        // Without a run, it only brings the time by which runs expire.
-        case .advance(let advance): return advance.run == 0
-        case .startBatch(let start):
-            switch start.request.operation {
-            case .deletionOperation?, .terminationOperation?, .deleteActivitiesOperation?,
-                .terminateActivitiesOperation?:
-                return true
-            default: return false
-            }
+        case .execution(let command, _, _)?: return command.freesSpace
         default: return false
         }
     }

@@ -148,31 +148,19 @@ extension TaskDispatcher {
             return [stickyQueue(of: run) ?? run.routedWorkflowQueue]
         }
         let keys: [TaskQueueKey]
-        switch command {
-        case .start(let start) where !start.request.requestEagerExecution:
-            let key = TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .workflow)
-            keys = [destination(key, TaskRoute(workflowID: start.request.workflowID, in: name))]
-        case .startStandaloneActivity(let start) where start.request.startDelay.milliseconds == 0:
-            let key = TaskQueueKey(namespace, name: start.request.taskQueue?.name ?? "", kind: .activity)
-            keys = [destination(key, TaskRoute(workflowID: start.request.activityID, in: name))]
-        case .signal(let signal):
-            let execution = signal.request.workflowExecution
+        switch command.expectedTasks {
+        case .none: return []
+        case .firstTask(let kind, let id, let queue):
+            let key = TaskQueueKey(namespace, name: queue, kind: kind == .activity ? .activity : .workflow)
+            keys = [destination(key, TaskRoute(workflowID: id, in: name))]
+        case .workflowTask(let execution):
             keys = workflowTask(
                 of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? "", in: namespace))
-        case .endActivity(let end): keys = workflowTask(of: end.target.token.flatMap { engine.run($0.run) })
-        case .update(let asked):
-            let execution = asked.request.workflowExecution
-            keys = workflowTask(
-                of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? "", in: namespace))
-        case .advance(let advance): keys = workflowTask(of: engine.run(advance.run))
-        case .endNexusAttempt(let end): keys = workflowTask(of: engine.run(end.run))
-        case .completeWorkflowTask(let completion):
-            keys = completion.request.commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
-                destination(
-                    TaskQueueKey(namespace, name: $0, kind: .activity),
-                    engine.run(completion.token.run)?.route ?? .init())
+        case .nextWorkflowTask(let run): keys = workflowTask(of: engine.run(run))
+        case .activities(let run, let commands):
+            keys = commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
+                destination(TaskQueueKey(namespace, name: $0, kind: .activity), engine.run(run)?.route ?? .init())
             }
-        default: return []
         }
         return keys.compactMap { key in
             guard let poller = takeFreePoller(of: key) else { return nil }

@@ -1,0 +1,86 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension ExecutionCommand.StartActivity: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .own(run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
+            try run.startActivity(self, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.ReturnActivity: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .own(token.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if engine.noteLingering(ActivityTarget(token: token), hasEnded: true, &change) { return .done }
+        return try engine.update(engine.task(token.run), &change) { run, change throws(ExecutionRejection) in
+            try run.returnActivity(token, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.EndActivity: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { Target(target) }
+    var expectedTasks: ExpectedTasks { target.token.map { .nextWorkflowTask(of: $0.run) } ?? .none }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.activityRun(target, hasEnded: true, &change)
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            try run.endActivity(self, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.Heartbeat: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { Target(target) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.activityRun(target, hasEnded: false, &change)
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            try run.heartbeat(self, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.PauseActivity: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { Target(request.activityID, of: request.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.control(.pause(request), &change)
+    }
+}
+
+extension ExecutionCommand.UnpauseActivity: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { Target(request.activityID, of: request.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.control(.unpause(self), &change)
+    }
+}
+
+extension ExecutionCommand.ResetActivity: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { Target(request.activityID, of: request.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.control(.reset(request), &change)
+    }
+}
+
+extension ExecutionCommand.ActivityOptions: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { Target(request.activityID, of: request.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.control(.options(request), &change)
+    }
+}

@@ -1,0 +1,24 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension ExecutionCommand.Pause: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { Target(request.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.update(engine.running(request.run), &change) { run, change throws(ExecutionRejection) in
+            try run.pause(request, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.Unpause: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { Target(request.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.update(engine.running(request.run), &change) { run, change throws(ExecutionRejection) in
+            try run.unpause(request, &change)
+        }
+    }
+}

@@ -1,0 +1,34 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension ExecutionCommand.Reset: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .workflow(id: request.workflowExecution?.workflowID ?? "", runID: "") }
+
+    func collectNeeds(
+        in namespace: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs
+    ) {
+        var histories: [LogIndex] = []
+        engine.readRuns(of: self, in: namespace) {
+            engine.need($0, at: milliseconds, &needs)
+        } hasHistory: { run in
+            if !run.history.isWhole { histories.append(run.id.index) }
+            return run.history.isWhole
+        }
+        needs.histories += histories
+    }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.apply(self, &change)
+    }
+}
+
+extension ExecutionCommand.ResetPiece: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .none }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.resetPieces.add(self, change)
+        return .done
+    }
+}

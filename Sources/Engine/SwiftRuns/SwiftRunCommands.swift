@@ -1,0 +1,31 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension ExecutionCommand.Park: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .own(run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        engine.update(try engine.task(run), &change) { run, _ in run.park(at: eventCount) }
+    }
+}
+
+extension ExecutionCommand.ReportTrouble: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .own(run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        engine.update(try engine.task(run), &change) { run, change in run.apply(self, change) }
+    }
+}
+
+extension ExecutionCommand.AdoptFunctions: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .none }
+    var isStoredAtOnce: Bool { true }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        engine.convertRuns(self, &change)
+        return .done
+    }
+}

@@ -1,0 +1,97 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension ExecutionCommand.StartWorkflowTask: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .own(run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
+            try run.startWorkflowTask(self, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.ReturnWorkflowTask: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .own(token.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.update(engine.task(token.run), &change) { run, change throws(ExecutionRejection) in
+            try run.returnWorkflowTask(token, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.ReclaimTask: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .own(token.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.handOut(engine.task(token.run), requestID, &change) { run, change throws(ExecutionRejection) in
+            try run.reclaim(token, change)
+        }
+    }
+}
+
+extension ExecutionCommand.CompleteWorkflowTask: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .task(token.run) }
+    var expectedTasks: ExpectedTasks { .activities(of: token.run, commands: request.commands) }
+
+    func receivers(from run: Execution) -> [RunName] {
+        var (messages, isEnd): ([OutgoingMessage.Content], Bool) = ([], false)
+        for command in request.commands {
+            switch command.attributes {
+            case .startChildWorkflowExecutionCommandAttributes(let child): messages.append(.startChild(child))
+            case .signalExternalWorkflowExecutionCommandAttributes(let signal): messages.append(.signal(signal))
+            case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
+                messages.append(.cancel(cancel))
+            case .completeWorkflowExecutionCommandAttributes, .failWorkflowExecutionCommandAttributes,
+                .cancelWorkflowExecutionCommandAttributes, .continueAsNewWorkflowExecutionCommandAttributes:
+                isEnd = true
+            default: continue
+            }
+        }
+        return run.receivers(of: messages) + (isEnd ? run.receiversOfEnd : [])
+    }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.task(token.run)
+        if !engine.rules.readsStore, request.commands.contains(where: \.startsChild) {
+            try engine.requireCapacity(change)
+        }
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            try run.completeWorkflowTask(self, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.FailWorkflowTask: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .task(token.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.update(engine.task(token.run), &change) { run, change throws(ExecutionRejection) in
+            try run.failWorkflowTask(self, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.AnnounceQuery: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .own(run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        engine.update(try engine.task(run), &change) { $0.announce(self, &$1) }
+    }
+}
+
+extension ExecutionCommand.ResetStickyQueue: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { Target(execution) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        engine.update(try engine.running(execution), &change) { $0.leaveStickyQueue(&$1) }
+    }
+}

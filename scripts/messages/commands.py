@@ -1,0 +1,45 @@
+"""Prints the switches by which `ExecutionCommand` passes each member of `EngineCommand` on to its cases.
+
+usage: python3 scripts/messages/commands.py FOLDER
+
+FOLDER has the Swift code that was generated from proto/temporal.
+"""
+
+from __future__ import annotations
+
+import re
+import sys
+from pathlib import Path
+
+from swift import HEADER
+
+# The declaration of each member, and what a case of its switch returns.
+MEMBERS = {
+    "var requiredLevel: UInt32": "type(of: command).requiredLevel",
+    "var runTarget: Target": "command.runTarget",
+    "func receivers(from run: Execution) -> [RunName]": "command.receivers(from: run)",
+    "func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs)": (
+        "command.collectNeeds(in: namespace, of: engine, at: time, &needs)"
+    ),
+    "package var expectedTasks: ExpectedTasks": "command.expectedTasks",
+    "package var isStoredAtOnce: Bool": "command.isStoredAtOnce",
+    "package var freesSpace: Bool": "command.freesSpace",
+    "func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult": (
+        "try command.apply(in: engine, &change)"
+    ),
+}
+
+
+def main(folder: Path) -> None:
+    code = "".join(path.read_text() for path in sorted(folder.glob("*.pb.swift")))
+    cases = re.findall(r"^    case (\w+)\(ExecutionCommand\.\w+\)$", code, re.MULTILINE)
+    lines = [HEADER.format(origin="proto/temporal/engine.proto").rstrip(), "import RaftoralTemporalMessages", "", "extension ExecutionCommand {"]
+    for declaration, value in MEMBERS.items():
+        lines += [f"    {declaration} {{", "        switch self {"]
+        lines += [f"        case .{case}(let command): {value}" for case in cases]
+        lines += ["        }", "    }"]
+    sys.stdout.write("\n".join([*lines, "}", ""]))
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))

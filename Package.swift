@@ -50,9 +50,10 @@ let tests: KeyValuePairs = [
     "Base": "", "Telemetry": "", "Raft": "RaftTrace", "Storage": "Reactor StorageTesting", "Transport": "",
     "Reactor": "",
     "Messages": "TestMessages TemporalMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages",
-    "Cluster": "", "Engine": "",
+    "Cluster": "", "Engine": "EngineTrace",
     "Runtime": "Engine",
-    "Workflows": "Reactor", "Features": "StorageTesting", "Legacy": "Features StorageTesting", "Raftoral": "",
+    "Workflows": "Reactor", "Features": "StorageTesting EngineTrace", "Legacy": "Features StorageTesting",
+    "Raftoral": "",
     "Testing": "subscription",
     "Tracing": "Testing InMemoryTracing", "Lifecycle": "", "Simulator": "raftoral-sim transfers",
 ]
@@ -115,7 +116,8 @@ func module(_ folder: String, _ allowed: String) -> Target {
 func test(_ module: String, _ others: String) -> Target {
     .testTarget(
         name: module + "Tests", dependencies: dependencies("Base Telemetry \(module) \(others)"),
-        path: "Tests/\(module)Tests", exclude: module == "Raft" ? ["Traces"] : [], swiftSettings: strict)
+        path: "Tests/\(module)Tests", exclude: ["Raft", "Engine"].contains(module) ? ["Traces"] : [],
+        swiftSettings: strict)
 }
 
 /// A library that is written in C.
@@ -192,6 +194,10 @@ let package = Package(
             name: "RaftoralRaftTrace", dependencies: dependencies("Base Raft"), path: "Tests/RaftTrace",
             swiftSettings: strict),
         program("raft-conformance", "Tests/RaftConformance", "RaftTrace"),
+        // Plays the scripts in Tests/EngineTests/Traces.
+        .target(
+            name: "RaftoralEngineTrace", dependencies: dependencies("Base Engine"), path: "Tests/EngineTrace",
+            swiftSettings: strict),
         // What Tests/Python/test_json.py compares with Python's protobuf.
         program("json-transcoder", "Tests/JSONTranscoder", "ProtoJSON"),
         program("grpc-interop-client", "Tests/GRPCInterop", "Transport Reactor"),

@@ -161,6 +161,10 @@ extension Execution {
                         latestCancelRequestedEventID: requestedID, scheduledEventID: token.scheduledEventID)), &change)
             return .done
         }
+        if activities[place].pause != nil, change.rules.pausesReturnedAttempts {
+            activities.modify(place) { $0.isQueued = false }
+            return .done
+        }
         change.effects.append(.activityQueued(id.index, scheduledEventID: token.scheduledEventID))
         return .done
     }

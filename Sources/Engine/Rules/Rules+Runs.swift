@@ -8,6 +8,8 @@ extension Rules {
     var countsStandaloneAttempts: Bool { isLevel8 }
     /// An activity knows the recent commands of operators. Before: only the last one, and only without a workflow.
     var remembersControls: Bool { isLevel8 }
+    /// An attempt that returns undelivered to a paused activity leaves its queue. Before: it could time out during the pause.
+    var pausesReturnedAttempts: Bool { isLevel8 }
     /// An update mask may name the parts of a priority, and the error types of a retry policy.
     var takesAllOptionPaths: Bool { isLevel8 }
 

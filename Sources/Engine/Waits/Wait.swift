@@ -49,6 +49,11 @@ package struct Wait: Sendable {
         "is not registered with a worker", "no such function is exported by the workflow bundle",
     ]
 
+    /// The reason of a codec's failure ends with the user's own text, so its beginning decides.
+    fileprivate static func cause(ofStall reason: String) -> String {
+        reason.hasPrefix("the codec") ? codec : reason.has("determinism") ? nonDeterminism : ""
+    }
+
     fileprivate static func cause(ofType type: String, _ message: String) -> String {
         unknownTypeMessages.contains(where: message.has) ? unknownType : type
     }
@@ -113,7 +118,7 @@ extension Execution {
         if let stalled = state.function?.stalled, !stalled.isEmpty {
             return Wait(
                 kind: .workflowTaskFails, queue: queue,
-                cause: stalled.has("determinism") ? Wait.nonDeterminism : stalled.has("codec") ? Wait.codec : "",
+                cause: Wait.cause(ofStall: stalled),
                 sinceMilliseconds: state.trouble?.sinceMilliseconds ?? 0,
                 message: stalled.shortened(to: Trouble.messageByteCountMax))
         }

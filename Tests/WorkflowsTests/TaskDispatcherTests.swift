@@ -179,6 +179,19 @@ final class TaskDispatcherTests: XCTestCase {
         XCTAssertEqual(try answers(call), ["empty"])
     }
 
+    func test_aWorkerThatShutsDownGetsThePollBackWhoseLostTaskHasEnded() throws {
+        let bench = Bench(try makeGroup())
+        bench.start("w")
+        bench.group.commit()
+        _ = bench.poll(id: "poll")
+        bench.group.commit()
+        bench.dispatcher.propose(.terminate(.init(request: .init(workflowExecution: .init(workflowID: "w"))))) { _ in }
+        let again = bench.poll(id: "poll")
+        bench.dispatcher.endPolls(of: "key", identity: "worker", in: [TaskQueueKey(0, name: "q", kind: .workflow)])
+        bench.group.commit()
+        XCTAssertEqual(try answers(again), ["empty"])
+    }
+
     // MARK: - Beyond memory
 
     private func makeSmallGroup(seed: UInt64 = 1) throws -> TestGroup {

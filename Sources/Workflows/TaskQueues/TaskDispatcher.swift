@@ -223,7 +223,11 @@ final class TaskDispatcher {
     func poll(_ poller: Poller, ratePerSecond: Double? = nil) {
         guard !poller.call.isCancelled else { return }
         if let token = recentTasks.take(PollCopy(poller.call)) {
-            return reclaim(token, for: poller) { [weak self] in self?.poll(poller, ratePerSecond: ratePerSecond) }
+            return reclaim(token, for: poller) { [weak self] in
+                // Its worker may have shut down meanwhile.
+                if poller.isOverdue { return poller.call.respond([]) }
+                self?.poll(poller, ratePerSecond: ratePerSecond)
+            }
         }
         guard isLeading, !recentTasks.isOutdated(PollCopy(poller.call)) else { return sendToLeader(poller) }
         guard pollerCount < node.limits.node.pollCountMax else {

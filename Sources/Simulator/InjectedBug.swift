@@ -12,6 +12,8 @@ public struct InjectedBug: Sendable {
     public var firstSeed: UInt64
     public var seedCount: UInt64
     public var faultSeconds: UInt64
+    /// The rule that has to catch the bug; nil if any rule may.
+    var rule: String?
     private var weights: [Fault.Kind: Int]
     private var inject: @Sendable (inout SimulationOptions) -> Void
 
@@ -34,7 +36,7 @@ public struct InjectedBug: Sendable {
         return options
     }
 
-    private static func bug(
+    static func bug(
         _ name: String, from: UInt64 = 1, seeds: UInt64 = 60, seconds: UInt64 = 40, _ weights: [Fault.Kind: Int],
         _ inject: @escaping @Sendable (inout SimulationOptions) -> Void
     ) -> InjectedBug {
@@ -72,7 +74,9 @@ public struct InjectedBug: Sendable {
         .addNode: 4, .removeNode: 4, .kill: 2, .isolate: 2, .transferLeader: 2, .powerLoss: 1,
     ]
 
-    public static let all: [InjectedBug] = [
+    public static let all = ofNodes + ofCommands
+
+    private static let ofNodes: [InjectedBug] = [
         // The core.
         bug("core commits entries of older terms by count", elections) { $0.coreBugs = .commitsOlderTermByCount },
         bug("core keeps progress on leadership", from: 3, seeds: 100, [.depose: 8, .isolate: 1, .partial: 1]) {

@@ -5,8 +5,9 @@ import RaftoralModel
 import RaftoralTemporalMessages
 
 extension Simulation {
-    /// Makes the node report the commands that it accepts, and gives it the injected bug, as far as the options ask for either.
+    /// Gives the node its time zones. If the options ask for it, the node also reports its commands, or gets an injected bug.
     func probe(_ node: Node) {
+        node.useZoneFiles(OverlapScenario.zoneFile)
         guard options.recordsCommands || options.distortion != nil else { return }
         node.install(
             .init(

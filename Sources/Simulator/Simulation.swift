@@ -387,6 +387,11 @@ final class Simulation {
         limits.workflow.stateByteCountMax = 8 << 20
         limits.workflow.endedByteCountMax = 4 << 20
         limits.workflow.retentionMillisecondsMin = RetentionScenario.retentionMilliseconds
+        limits.node.resetPieceByteCount = 1 << 10
+        if options.hasTightLimits {
+            limits.workflow.executingRunCountMax = 2
+            limits.workflow.endedByteCountMax += slot
+        }
         limits.state.cacheByteCount = 1 << 20
         limits.state.journalByteCountMax = 256 << 10
         // What a node has in memory is its own matter, so each has another cache. Most are tiny.

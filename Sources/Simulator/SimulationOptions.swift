@@ -43,9 +43,11 @@ public struct SimulationOptions: Sendable {
     @_spi(Injected) public var nodeBugs: NodeInjectedBugs = []
     @_spi(Injected) public var coreBugs: InjectedBugs = []
     /// An injected bug: every node applies the returned command instead of the one in its log.
-    var distortion: (@Sendable (ExecutionCommand) -> ExecutionCommand)?
+    package var distortion: (@Sendable (ExecutionCommand) -> ExecutionCommand)?
     /// Whether the statistics list the kinds of accepted commands, which takes time.
     var recordsCommands = false
+    /// Nodes execute only a few Swift runs at once, and each new leader brings a limit of its own into the log.
+    var hasTightLimits = false
 
     public init(seed: UInt64) { self.seed = seed }
 

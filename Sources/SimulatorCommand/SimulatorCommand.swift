@@ -199,7 +199,7 @@ struct SimulatorCommand: ParsableCommand {
 
     private func runInjected(_ bug: InjectedBug, _ seed: UInt64) throws {
         var options = bug.options(seed: seed)
-        if control { (options.bugs, options.nodeBugs, options.coreBugs) = ([], [], []) }
+        if control { (options.bugs, options.nodeBugs, options.coreBugs, options.distortion) = ([], [], [], nil) }
         let outcome = simulate(options)
         guard let violation = outcome.violation else { return }
         if minimise {

@@ -21,6 +21,7 @@ final class ScenarioClient {
     /// Nil: the scenario is over.
     private(set) var goal: Goal?
     private(set) lazy var connection = connect()
+    var onClose: () -> Void = {}
     private let environment: Environment
     private let log: EventLog
     private let onFinish: () -> Void
@@ -71,6 +72,7 @@ final class ScenarioClient {
         goal = nil
         goalTimer?.cancel()
         for connection in connections { connection.close() }
+        onClose()
     }
 
     // MARK: - Rules

@@ -40,6 +40,30 @@ public enum ScenarioKind: Sendable {
     case schedule
     /// A workflow calls an operation at a URL, and has a callback to one.
     case urls
+    /// A parent starts, signals, cancels and leaves children.
+    case children
+    /// A cancelled workflow cancels its timer, its activities and its operation.
+    case cancellation
+    /// The search attributes, the memo and the priority of a run change.
+    case attributes
+    /// The runs of a cron workflow complete, fail and are retried.
+    case cron
+    /// An operator resets a run that has continued as new, and deletes it.
+    case reset
+    /// Signals and updates start their workflow.
+    case withStart
+    /// An operator pauses, moves and resets an activity.
+    case controls
+    /// An operator cancels, terminates and deletes standalone activities and operations.
+    case standaloneEnds
+    /// An endpoint and a namespace change, and are deleted.
+    case registry
+    /// A schedule with a time zone is triggered while its run is open.
+    case overlap
+    /// A batch job cancels, resets or changes runs or activities.
+    case jobs
+    /// The code of a Swift workflow does not fit its history.
+    case stall
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
@@ -47,6 +71,8 @@ public enum ScenarioKind: Sendable {
         .activities,
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
         .schedule, .urls,
+        .children, .cancellation, .attributes, .cron, .reset, .withStart, .controls, .standaloneEnds, .registry,
+        .overlap, .jobs, .stall,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -68,6 +94,18 @@ public enum ScenarioKind: Sendable {
         case .priorities: PriorityScenario(client)
         case .schedule: ScheduleScenario(client)
         case .urls: URLScenario(client)
+        case .children: Script(client, rule: ChildScenario.rule, write: ChildScenario.write)
+        case .cancellation: Script(client, rule: CancellationScenario.rule, write: CancellationScenario.write)
+        case .attributes: Script(client, rule: AttributeScenario.rule, write: AttributeScenario.write)
+        case .cron: Script(client, rule: CronScenario.rule, write: CronScenario.write)
+        case .reset: Script(client, rule: ResetScenario.rule, write: ResetScenario.write)
+        case .withStart: Script(client, rule: WithStartScenario.rule, write: WithStartScenario.write)
+        case .controls: Script(client, rule: ControlScenario.rule, write: ControlScenario.write)
+        case .standaloneEnds: Script(client, rule: StandaloneEndScenario.rule, write: StandaloneEndScenario.write)
+        case .registry: Script(client, rule: RegistryScenario.rule, write: RegistryScenario.write)
+        case .overlap: Script(client, rule: OverlapScenario.rule, write: OverlapScenario.write)
+        case .jobs: Script(client, rule: JobScenario.rule, write: JobScenario.write)
+        case .stall: Script(client, rule: StallScenario.rule, write: StallScenario.write)
         }
     }
 }

@@ -95,11 +95,11 @@ final class UpdateScenario: Scenario {
         worker.complete(task.completion([.startTimerCommandAttributes(.init())]), mayBeRefused: true)
     }
 
-    private static func outcome(of id: String) -> [UInt8] {
+    static func outcome(of id: String) -> [UInt8] {
         Temporal.Outcome(value: .success(Temporal.payloads(text: id))).encoded()
     }
 
-    private static func answers(to asked: Temporal.Message) -> [Temporal.Message] {
+    static func answers(to asked: Temporal.Message) -> [Temporal.Message] {
         let id = asked.protocolInstanceID
         let bodies = [
             ("Acceptance", Temporal.Acceptance(acceptedRequestMessageID: asked.id).encoded()),

@@ -1,0 +1,88 @@
+import RaftoralTemporalMessages
+
+// Bugs by which the engine overlooks a part of a command. Each scripted scenario has to catch one by its own rule.
+extension InjectedBug {
+    static let ofCommands: [InjectedBug] = [
+        workerCommandBug("children outlive their parent", .children, ChildScenario.rule) {
+            guard case .startChildWorkflowExecutionCommandAttributes(var child) = $0 else { return $0 }
+            child.parentClosePolicy = .abandon
+            return .startChildWorkflowExecutionCommandAttributes(child)
+        },
+        workerCommandBug("activities do not hear of their cancellation", .cancellation, CancellationScenario.rule) {
+            if case .requestCancelActivityTaskCommandAttributes = $0 { nil } else { $0 }
+        },
+        workerCommandBug("a new memo is lost", .attributes, AttributeScenario.rule) {
+            if case .modifyWorkflowPropertiesCommandAttributes = $0 { nil } else { $0 }
+        },
+        workerCommandBug("the result of a cron run is lost", .cron, CronScenario.rule) {
+            guard case .completeWorkflowExecutionCommandAttributes = $0 else { return $0 }
+            return .completeWorkflowExecutionCommandAttributes(.init())
+        },
+        commandBug("a repeated reset begins another run", .reset, ResetScenario.rule) {
+            guard case .reset(var reset) = $0 else { return $0 }
+            reset.request.requestID = ""
+            return .reset(reset)
+        },
+        commandBug("a repeated signal with a start counts again", .withStart, WithStartScenario.rule) {
+            guard case .start(var start) = $0, start.signal != nil else { return $0 }
+            start.signal?.requestID = ""
+            return .start(start)
+        },
+        commandBug("a reset ends the pause of an activity", .controls, ControlScenario.rule) {
+            guard case .resetActivity(var reset) = $0 else { return $0 }
+            reset.request.keepPaused = false
+            return .resetActivity(reset)
+        },
+        commandBug("a deleted activity is only terminated", .standaloneEnds, StandaloneEndScenario.rule) {
+            guard case .deleteStandaloneActivity(let deletion) = $0 else { return $0 }
+            let request = deletion.request
+            return .terminateStandaloneActivity(
+                .init(request: .init(activityID: request.activityID, runID: request.runID)))
+        },
+        commandBug("a deprecated namespace starts runs", .registry, RegistryScenario.rule) {
+            guard case .updateNamespace(var update) = $0 else { return $0 }
+            update.deprecates = false
+            return .updateNamespace(update)
+        },
+        commandBug("a schedule forgets its time zone", .overlap, OverlapScenario.rule) {
+            guard case .createSchedule(var creation) = $0 else { return $0 }
+            creation.definition.spec.timezoneName = ""
+            return .createSchedule(creation)
+        },
+        commandBug("a batch job counts runs without acting on them", .jobs, JobScenario.rule) {
+            guard case .batchStep(var step) = $0 else { return $0 }
+            step.commands = []
+            return .batchStep(step)
+        },
+        commandBug("a termination only asks a run to cancel itself", .stall, StallScenario.rule) {
+            guard case .terminate(let end) = $0 else { return $0 }
+            return .cancel(.init(request: .init(workflowExecution: end.request.workflowExecution)))
+        },
+    ]
+
+    private static func commandBug(
+        _ name: String, _ kind: ScenarioKind, _ rule: String,
+        _ distort: @escaping @Sendable (ExecutionCommand) -> ExecutionCommand
+    ) -> InjectedBug {
+        var bug = bug(name, seeds: 10, seconds: 6, [:]) {
+            $0.distortion = distort
+            $0.playCalmly(kind)
+        }
+        bug.rule = rule
+        return bug
+    }
+
+    /// - Parameter distort: returns nil to drop the command of the worker.
+    private static func workerCommandBug(
+        _ name: String, _ kind: ScenarioKind, _ rule: String,
+        _ distort: @escaping @Sendable (Temporal.Command.Attributes) -> Temporal.Command.Attributes?
+    ) -> InjectedBug {
+        commandBug(name, kind, rule) { command in
+            guard case .completeWorkflowTask(var completion) = command else { return command }
+            completion.request.commands = completion.request.commands.compactMap {
+                $0.attributes.flatMap(distort).map { Temporal.Command(attributes: $0) }
+            }
+            return .completeWorkflowTask(completion)
+        }
+    }
+}

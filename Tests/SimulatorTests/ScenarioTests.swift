@@ -3,20 +3,6 @@ import XCTest
 @_spi(Injected) @testable import RaftoralSimulator
 
 final class ScenarioTests: XCTestCase {
-    /// The injected bugs of the scenarios are caught in this weather. Without them no rule is broken, and the rules with a time apply.
-    func testEveryScenarioEndsInACalmCluster() {
-        for kind in ScenarioKind.ordinary {
-            var options = SimulationOptions(seed: 1)
-            options.faultSeconds = 6
-            options.playCalmly(kind)
-            let outcome = simulate(options)
-            XCTAssertNil(outcome.violation, "\(kind)")
-            XCTAssertGreaterThan(outcome.statistics.scenarios, 1, "\(kind)")
-            // Refused signals count as a disturbance, and that scenario has no rule with a time.
-            if kind != .signals { XCTAssertGreaterThan(outcome.statistics.calmScenarios, 0, "\(kind)") }
-        }
-    }
-
     func testEachTimeOfAScheduleHasOneRunThroughCrashes() {
         for seed: UInt64 in 1...4 {
             var options = SimulationOptions(seed: seed)

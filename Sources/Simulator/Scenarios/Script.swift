@@ -159,8 +159,11 @@ final class Script: Scenario {
             let worker = ScenarioWorker(client)
             workers.append(worker)
             worker.begin { [unowned worker] task in
-                var completion = task.completion(decide(task))
-                completion.messages = task.messages.flatMap(UpdateScenario.answers)
+                // As SDKs do, commands mark where the answers to updates stand in the history.
+                let answers = task.messages.flatMap(UpdateScenario.answers)
+                var completion = task.completion(
+                    answers.map { .protocolMessageCommandAttributes(.init(messageID: $0.id)) } + decide(task))
+                completion.messages = answers
                 worker.complete(completion)
             }
         }

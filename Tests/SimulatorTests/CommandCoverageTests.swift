@@ -1,0 +1,79 @@
+import Foundation
+import XCTest
+
+@_spi(Injected) @testable import RaftoralSimulator
+
+/// The simulator guards only what it does. A new command therefore needs a workload that gets it accepted, or a reason here.
+final class CommandCoverageTests: XCTestCase {
+    private static let exemptions = [
+        "WorkflowCommand.timerFire": "Only earlier releases propose it.",
+        "ExecutionCommand.adoptFunctions": "It converts runs of release 0.1.0, which no new cluster has.",
+        "ExecutionCommand.completeOperation": "It comes from an HTTP request, and simulated nodes serve only gRPC.",
+        "ExecutionCommand.resetPiece": "No scenario resets across an ended successor. ForgottenRunTests simulates it.",
+    ]
+
+    func testEveryScenarioEndsInACalmClusterAndEveryCommandIsAccepted() throws {
+        let all = try ["WorkflowCommand", "ExecutionCommand", "Command"].flatMap(Self.cases)
+        var accepted = Set<String>()
+        var missing: [String] { all.filter { !accepted.contains($0.lowercased()) && !isExempt($0) } }
+        func run(_ options: SimulationOptions, _ label: String) -> SimulationStatistics {
+            var options = options
+            options.recordsCommands = true
+            let outcome = simulate(options)
+            XCTAssertNil(outcome.violation, label)
+            accepted.formUnion(outcome.statistics.acceptedCommands.map { $0.lowercased() })
+            return outcome.statistics
+        }
+
+        // The injected bugs of the scenarios are caught with these options. Without a bug no rule is broken.
+        for kind in ScenarioKind.ordinary {
+            var options = SimulationOptions(seed: 1)
+            options.faultSeconds = 6
+            options.playCalmly(kind)
+            let statistics = run(options, "\(kind)")
+            XCTAssertGreaterThan(statistics.scenarios, 1, "\(kind)")
+            // Refused signals count as a disturbance, and that scenario has no rule with a time.
+            if kind != .signals { XCTAssertGreaterThan(statistics.calmScenarios, 0, "\(kind)") }
+        }
+        // The other commands need the clients and the workers, a lost leader, or a choice that seed 1 has not made.
+        for seed: UInt64 in 1...40 where !missing.isEmpty {
+            var options = SimulationOptions(seed: seed)
+            options.faultSeconds = 12
+            options.weights = [.kill: 1, .transferLeader: 2, .reset: 3, .isolate: 1]
+            options.hasTightLimits = true
+            options.workerThinkMilliseconds = 300
+            if seed % 4 == 0 { options.playOnly([.batch, .updates, .signals]) }
+            _ = run(options, "seed \(seed)")
+        }
+
+        XCTAssertEqual(missing, [], "no workload of the simulator gets these commands accepted")
+        for name in Self.exemptions.keys {
+            XCTAssertTrue(all.contains { $0.lowercased() == name.lowercased() }, "\(name) does not exist")
+            XCTAssertFalse(accepted.contains(name.lowercased()), "\(name) needs no exemption")
+        }
+    }
+
+    func testEachDistortedCommandBreaksTheRuleOfItsScenario() {
+        for bug in InjectedBug.ofCommands {
+            let seeds = bug.firstSeed..<bug.firstSeed + bug.seedCount
+            let rules = seeds.lazy.map { simulate(bug.options(seed: $0)).violation?.invariant }
+            XCTAssertTrue(rules.contains { $0 == bug.rule }, bug.name)
+        }
+    }
+
+    private func isExempt(_ name: String) -> Bool {
+        Self.exemptions.keys.contains { $0.lowercased() == name.lowercased() }
+    }
+
+    /// Returns the fields of the message's `oneof` without their underscores, such as `ExecutionCommand.resetpiece`.
+    private static func cases(of message: String) throws -> [String] {
+        let folder = URL(fileURLWithPath: #filePath + "/../../../proto").standardized.path
+        let text = try FileManager.default.subpathsOfDirectory(atPath: folder).filter { $0.hasSuffix(".proto") }
+            .map { try String(contentsOfFile: folder + "/" + $0, encoding: .utf8) }.joined()
+        let lines = text.split(separator: "\n").map { $0.components(separatedBy: "//")[0] }
+        let fields = lines.drop { $0 != "message \(message) {" }.drop { !$0.contains("oneof") }.dropFirst()
+            .prefix { !$0.contains("}") }.filter { $0.contains("=") }
+        XCTAssertGreaterThan(fields.count, 10, message)
+        return fields.map { "\(message).\($0.split(separator: " ")[1].filter { $0 != "_" })" }
+    }
+}

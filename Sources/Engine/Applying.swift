@@ -64,7 +64,7 @@ extension ExecutionMachine {
         var context = context
         if admit(&context) != nil { return (.duplicate, []) }
         var change = makeChange(context)
-        // Released logs rely on this entry delivering no message and dropping no piece of a reset.
+        // As in earlier releases, this entry delivers no message and drops no piece of a reset.
         if case .adoptFunctions(let adoption) = command {
             convertRuns(adoption, &change)
             return (.done, change.effects)

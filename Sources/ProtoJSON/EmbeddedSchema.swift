@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralCMessages
 import RaftoralCPublicAPI
 

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTransport
 
 /// Encodes the message that JSON describes (protobuf.dev, "ProtoJSON Format").

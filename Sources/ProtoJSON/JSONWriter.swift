@@ -1,3 +1,5 @@
+import RaftoralBase
+
 /// Writes JSON value by value. Beyond its limit it writes nothing more.
 struct JSONWriter {
     private(set) var bytes: [UInt8] = []
@@ -98,5 +100,41 @@ struct JSONWriter {
             }
         }
         bytes.append(UInt8(ascii: "\""))
+    }
+}
+
+extension JSONReader {
+    /// Strings and numbers stay as they are written, so no integer loses a digit.
+    mutating func copyValue(to writer: inout JSONWriter) throws(JSONFailure) {
+        switch try kind() {
+        case .object:
+            try beginObject()
+            writer.beginObject()
+            try copyMembers(to: &writer)
+            writer.endObject()
+        case .array:
+            try beginArray()
+            writer.beginArray()
+            while try nextElement() { try copyValue(to: &writer) }
+            writer.endArray()
+        case .string: writer.string(escaped: try quoted())
+        case .number: writer.literal(try number())
+        case .boolean: writer.literal(try boolean() ? "true" : "false")
+        case .null:
+            try skipValue()
+            writer.literal("null")
+        }
+    }
+
+    /// Copies the remaining members of the open object.
+    mutating func copyMembers(to writer: inout JSONWriter, without dropped: String? = nil) throws(JSONFailure) {
+        while let name = try nextQuotedName() {
+            if let dropped, name.elementsEqual(dropped.utf8) {
+                try skipValue()
+            } else {
+                writer.name(escaped: name)
+                try copyValue(to: &writer)
+            }
+        }
     }
 }

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTransport
 
 /// A payload of Temporal's API, for which its JSON value may stand (temporalio/proposals, api/http-api.md, "Payload Formatting").

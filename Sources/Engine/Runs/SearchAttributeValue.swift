@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
 /// The JSON (RFC 8259) of a search attribute: null, one value, or a list of values.
@@ -12,23 +13,22 @@ package struct SearchAttributeValue {
 
     package private(set) var scalars: [Scalar] = []
     private var isList = false
-    private var rest: ArraySlice<UInt8>
 
     /// Nil: it is none of these.
     package init?(_ json: [UInt8]) {
-        rest = json[...]
-        if take("[") {
-            isList = true
-            while !take("]") {
-                guard scalars.isEmpty || take(","), let scalar = scalar() else { return nil }
-                scalars.append(scalar)
+        var reader = JSONReader(json[...])
+        do throws(JSONFailure) {
+            isList = try reader.kind() == .array
+            if isList {
+                try reader.beginArray()
+                while try reader.nextElement() { scalars.append(try Self.scalar(&reader)) }
+            } else if !reader.takeNull() {
+                scalars = [try Self.scalar(&reader)]
             }
-        } else if !take("null") {
-            guard let scalar = scalar() else { return nil }
-            scalars = [scalar]
+            try reader.end()
+        } catch {
+            return nil
         }
-        skipSpace()
-        guard rest.isEmpty else { return nil }
     }
 
     /// Older clients send a list for every type.
@@ -46,46 +46,15 @@ package struct SearchAttributeValue {
 
     // MARK: - Reading
 
-    private mutating func skipSpace() { rest = rest.drop { [0x20, 0x09, 0x0A, 0x0D].contains($0) } }
-
-    private mutating func take(_ word: String) -> Bool {
-        skipSpace()
-        return rest.take(word)
-    }
-
-    private mutating func scalar() -> Scalar? {
-        if take("\"") { return text() }
-        return take("true") ? .bool(true) : take("false") ? .bool(false) : number()
-    }
-
-    private mutating func text() -> Scalar? {
-        let start = rest
-        while let byte = rest.popFirst(), byte >= 0x20 {
-            if byte == UInt8(ascii: "\"") {
-                let text = start[..<(rest.startIndex - 1)]
-                return String(validating: text, as: UTF8.self) == nil ? nil : .text(text)
-            }
-            guard byte == UInt8(ascii: "\\") else { continue }
-            if rest.take("u") {
-                guard rest.prefix(4).count(where: "0123456789abcdefABCDEF".utf8.contains) == 4 else { return nil }
-            } else if rest.popFirst().map("\"\\/bfnrt".utf8.contains) != true {
-                return nil
-            }
+    private static func scalar(_ reader: inout JSONReader) throws(JSONFailure) -> Scalar {
+        switch try reader.kind() {
+        case .string: return .text(try reader.quoted())
+        case .boolean: return .bool(try reader.boolean())
+        case .number:
+            let text = String(decoding: try reader.number(), as: UTF8.self)
+            return Int64(text).map(Scalar.integer) ?? .fraction(Double(text) ?? 0)
+        case .object, .array, .null: throw JSONFailure("expected a string, a number, true or false")
         }
-        return nil
-    }
-
-    private mutating func number() -> Scalar? {
-        let start = rest
-        _ = rest.take("-")
-        guard rest.take("0") || rest.takeDigits() else { return nil }
-        if rest.take("."), !rest.takeDigits() { return nil }
-        if rest.take("e") || rest.take("E") {
-            _ = rest.take("+") || rest.take("-")
-            guard rest.takeDigits() else { return nil }
-        }
-        let text = String(decoding: start[..<rest.startIndex], as: UTF8.self)
-        return Int64(text).map(Scalar.integer) ?? .fraction(Double(text) ?? 0)
     }
 
     /// A `date-time` of RFC 3339 §5.6 as microseconds since 1970, as far as both Go and Python read it: from the year 1, without
@@ -127,23 +96,9 @@ package struct SearchAttributeValue {
             ? Int64((((days * 24 + hour) * 60 + minute - offset) * 60 + second) * 1_000_000 + fraction) : nil
     }
 
-    /// The text of a JSON string, without its escapes (RFC 8259 §7).
+    /// Returns the text of a `Scalar.text` without its escapes (RFC 8259 §7).
     package static func unescaped(_ text: ArraySlice<UInt8>) -> String {
-        var (rest, bytes, units): (ArraySlice<UInt8>, [UInt8], [UInt16]) = (text, [], [])
-        while true {
-            if rest.take("\\u") {
-                units.append(UInt16(String(decoding: rest.prefix(4), as: UTF8.self), radix: 16) ?? 0xFFFD)
-                rest = rest.dropFirst(4)
-                continue
-            }
-            if !units.isEmpty { bytes += String(decoding: units, as: UTF16.self).utf8 }
-            units = []
-            guard var byte = rest.popFirst() else { return String(decoding: bytes, as: UTF8.self) }
-            if byte == UInt8(ascii: "\\"), let escaped = rest.popFirst() {
-                byte = zip("bfnrt".utf8, [8, 12, 10, 13, 9]).first { $0.0 == escaped }?.1 ?? escaped
-            }
-            bytes.append(byte)
-        }
+        String(decoding: (try? JSONReader.unescape(text, replacement: "\u{FFFD}")) ?? [], as: UTF8.self)
     }
 }
 

@@ -1,3 +1,5 @@
+import RaftoralBase
+
 /// A payload of Temporal's API as the body of a Nexus request or response, with the media types that Temporal uses.
 package struct NexusContent {
     private static let wholePayload = "application/x-temporal-payload"

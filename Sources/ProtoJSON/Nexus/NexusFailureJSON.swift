@@ -1,3 +1,5 @@
+import RaftoralBase
+
 /// A failure as Nexus has it in JSON, and its conversion from and to an encoded failure of Temporal's API.
 package struct NexusFailureJSON {
     /// Causes of a failure from a URL that are kept.

@@ -1,3 +1,5 @@
+import RaftoralBase
+
 /// The percent-encoding of `grpc-message`: every byte but the printable ASCII characters without `%`.
 package enum PercentEncoding {
     private static let digits = Array("0123456789ABCDEF".utf8)
@@ -36,7 +38,7 @@ package enum PercentEncoding {
         var index = 0
         while index < bytes.count {
             if bytes[index] == UInt8(ascii: "%"), index + 2 < bytes.count,
-                let high = digit(bytes[index + 1]), let low = digit(bytes[index + 2])
+                let high = bytes[index + 1].hexDigitValue, let low = bytes[index + 2].hexDigitValue
             {
                 decoded.append(high << 4 | low)
                 index += 3
@@ -46,15 +48,5 @@ package enum PercentEncoding {
             }
         }
         return decoded
-    }
-
-    /// The value of a hexadecimal digit.
-    package static func digit(_ byte: UInt8) -> UInt8? {
-        switch byte {
-        case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
-        case UInt8(ascii: "A")...UInt8(ascii: "F"): byte - UInt8(ascii: "A") + 10
-        case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
-        default: nil
-        }
     }
 }

@@ -1,19 +1,20 @@
-import RaftoralTransport
-
-/// Why JSON and a message cannot be made of each other.
+/// The reason why a text is not JSON, or cannot be converted to or from a message.
 package struct JSONFailure: Error, CustomStringConvertible {
     var reason: String
     /// The names that lead to the fault, outermost first.
     var path: [String] = []
 
-    init(_ reason: String) { self.reason = reason }
+    /// What the syntax requires at the reader's offset. It is nil for other failures.
+    package fileprivate(set) var expected: JSONReader.Token?
+
+    package init(_ reason: String) { self.reason = reason }
 
     package var description: String {
         let shown = path.count > 10 ? Array(path.prefix(5)) + ["…"] + Array(path.suffix(5)) : path
         return path.isEmpty ? reason : "\(shown.joined(separator: ".")): \(reason)"
     }
 
-    func within(_ name: String) -> Self {
+    package func within(_ name: String) -> Self {
         var failure = self
         failure.path.insert(shortened(name), at: 0)
         return failure
@@ -21,24 +22,45 @@ package struct JSONFailure: Error, CustomStringConvertible {
 }
 
 /// A caller's text, for a message.
-func shortened(_ text: String, byteCountMax: Int = 80) -> String {
+package func shortened(_ text: String, byteCountMax: Int = 80) -> String {
     text.utf8.count > byteCountMax ? String(decoding: text.utf8.prefix(byteCountMax), as: UTF8.self) + "…" : text
 }
 
 /// Reads JSON (RFC 8259) value by value and builds no tree, so that its memory does not depend on the text. A copy is a bookmark.
-struct JSONReader {
-    enum Kind { case object, array, string, number, boolean, null }
+///
+/// `apply` reads search attributes with it, so a change of what it accepts needs a rule (`Rules`).
+package struct JSONReader {
+    package enum Kind { case object, array, string, number, boolean, null }
+
+    package enum Token: String, Sendable {
+        case value = "a value"
+        case object = "an object"
+        case array = "an array"
+        case string = "a string"
+        case boolean = "true or false"
+        case colon = "':'"
+        case nextMember = "',' or '}'"
+        case nextElement = "',' or ']'"
+        case closingQuote = "the end of the string"
+        case escape = "an escape"
+        case codeUnit = "4 hexadecimal digits"
+        case digit = "a digit"
+        case end = "the end"
+    }
 
     /// Levels of objects and arrays in the JSON of a request. A payload with more is answered in base64.
     static let depthMax = 256
 
     private let bytes: ArraySlice<UInt8>
-    private var offset: Int
+    private let allowedDepth: Int
+    /// The index of the next byte. After a failure of syntax, that byte is the wrong one.
+    package private(set) var offset: Int
     private var depth = 0
     /// Nothing has been read of the innermost object or array.
     private var isAtFirst = false
 
-    init(_ bytes: ArraySlice<UInt8>) {
+    package init(_ bytes: ArraySlice<UInt8>, depthMax: Int? = nil) {
+        allowedDepth = depthMax ?? Self.depthMax
         self.bytes = bytes
         offset = bytes.startIndex
     }
@@ -61,19 +83,21 @@ struct JSONReader {
 
     private mutating func takeAfterSpace(_ character: Unicode.Scalar) -> Bool { peek() != nil && take(character) }
 
-    private func expected(_ what: String) -> JSONFailure {
-        JSONFailure(
+    private func expected(_ token: Token) -> JSONFailure {
+        var failure = JSONFailure(
             offset < bytes.endIndex
-                ? "expected \(what) at byte \(offset - bytes.startIndex + 1) of the JSON"
-                : "expected \(what), but the JSON ends")
+                ? "expected \(token.rawValue) at byte \(offset - bytes.startIndex + 1) of the JSON"
+                : "expected \(token.rawValue), but the JSON ends")
+        failure.expected = token
+        return failure
     }
 
-    var isAtEnd: Bool { mutating get { peek() == nil } }
+    package var isAtEnd: Bool { mutating get { peek() == nil } }
 
-    mutating func end() throws(JSONFailure) { if !isAtEnd { throw expected("the end") } }
+    package mutating func end() throws(JSONFailure) { if !isAtEnd { throw expected(.end) } }
 
-    /// Of the next value, by its first byte.
-    mutating func kind() throws(JSONFailure) -> Kind {
+    /// Returns the kind of the next value, judged by its first byte.
+    package mutating func kind() throws(JSONFailure) -> Kind {
         switch Unicode.Scalar(peek() ?? 0) {
         case "{": return .object
         case "[": return .array
@@ -81,19 +105,19 @@ struct JSONReader {
         case "-", "0"..."9": return .number
         case "t", "f": return .boolean
         case "n": return .null
-        default: throw expected("a value")
+        default: throw expected(.value)
         }
     }
 
     // MARK: Objects and arrays
 
-    mutating func beginObject() throws(JSONFailure) { try begin("{", "an object") }
-    mutating func beginArray() throws(JSONFailure) { try begin("[", "an array") }
+    package mutating func beginObject() throws(JSONFailure) { try begin("{", .object) }
+    package mutating func beginArray() throws(JSONFailure) { try begin("[", .array) }
 
-    private mutating func begin(_ bracket: Unicode.Scalar, _ what: String) throws(JSONFailure) {
-        guard takeAfterSpace(bracket) else { throw expected(what) }
-        guard depth < Self.depthMax else {
-            throw JSONFailure("the JSON is nested more than \(Self.depthMax) levels deep")
+    private mutating func begin(_ bracket: Unicode.Scalar, _ token: Token) throws(JSONFailure) {
+        guard takeAfterSpace(bracket) else { throw expected(token) }
+        guard depth < allowedDepth else {
+            throw JSONFailure("the JSON is nested more than \(allowedDepth) levels deep")
         }
         depth += 1
         isAtFirst = true
@@ -105,40 +129,40 @@ struct JSONReader {
             depth -= 1
             return false
         }
-        guard isAtFirst || take(",") else { throw expected("',' or '\(bracket)'") }
+        guard isAtFirst || take(",") else { throw expected(bracket == "]" ? .nextElement : .nextMember) }
         return true
     }
 
     /// False at the end of the array.
-    mutating func nextElement() throws(JSONFailure) -> Bool { try hasNext(before: "]") }
+    package mutating func nextElement() throws(JSONFailure) -> Bool { try hasNext(before: "]") }
 
     /// Nil at the end of the object.
-    mutating func nextName() throws(JSONFailure) -> String? {
+    package mutating func nextName() throws(JSONFailure) -> String? {
         guard let name = try nextQuotedName() else { return nil }
         return String(decoding: try Self.unescape(name), as: UTF8.self)
     }
 
-    private mutating func nextQuotedName() throws(JSONFailure) -> ArraySlice<UInt8>? {
+    package mutating func nextQuotedName() throws(JSONFailure) -> ArraySlice<UInt8>? {
         guard try hasNext(before: "}") else { return nil }
         let name = try quoted()
-        guard takeAfterSpace(":") else { throw expected("':'") }
+        guard takeAfterSpace(":") else { throw expected(.colon) }
         return name
     }
 
     // MARK: Other values
 
     /// UTF-8.
-    mutating func string() throws(JSONFailure) -> [UInt8] { try Self.unescape(try quoted()) }
+    package mutating func string() throws(JSONFailure) -> [UInt8] { try Self.unescape(try quoted()) }
 
-    mutating func text() throws(JSONFailure) -> String { String(decoding: try string(), as: UTF8.self) }
+    package mutating func text() throws(JSONFailure) -> String { String(decoding: try string(), as: UTF8.self) }
 
     /// What stands between the quotes, with well-formed escapes.
-    private mutating func quoted() throws(JSONFailure) -> ArraySlice<UInt8> {
-        guard takeAfterSpace("\"") else { throw expected("a string") }
+    package mutating func quoted() throws(JSONFailure) -> ArraySlice<UInt8> {
+        guard takeAfterSpace("\"") else { throw expected(.string) }
         let start = offset
         var allBits: UInt8 = 0
         while true {
-            guard offset < bytes.endIndex, bytes[offset] >= 0x20 else { throw expected("the end of the string") }
+            guard offset < bytes.endIndex, bytes[offset] >= 0x20 else { throw expected(.closingQuote) }
             let byte = bytes[offset]
             offset += 1
             if byte == UInt8(ascii: "\"") { break }
@@ -154,10 +178,10 @@ struct JSONReader {
 
     private mutating func skipEscape() throws(JSONFailure) {
         if take("u") {
-            guard Self.codeUnit(bytes[offset...]) != nil else { throw expected("4 hexadecimal digits") }
+            guard Self.codeUnit(bytes[offset...]) != nil else { throw expected(.codeUnit) }
             offset += 4
         } else {
-            guard offset < bytes.endIndex, Self.escapes[bytes[offset]] != nil else { throw expected("an escape") }
+            guard offset < bytes.endIndex, Self.escapes[bytes[offset]] != nil else { throw expected(.escape) }
             offset += 1
         }
     }
@@ -168,13 +192,18 @@ struct JSONReader {
         guard digits.count >= 4 else { return nil }
         var value: UInt32 = 0
         for byte in digits.prefix(4) {
-            guard let digit = PercentEncoding.digit(byte) else { return nil }
+            guard let digit = byte.hexDigitValue else { return nil }
             value = value << 4 | UInt32(digit)
         }
         return value
     }
 
-    private static func unescape(_ content: ArraySlice<UInt8>) throws(JSONFailure) -> [UInt8] {
+    /// - Parameters:
+    ///   - content: a result of `quoted`.
+    ///   - replacement: stands for half a surrogate pair, which otherwise is a failure.
+    package static func unescape(_ content: ArraySlice<UInt8>, replacement: Unicode.Scalar? = nil) throws(JSONFailure)
+        -> [UInt8]
+    {
         var (text, rest) = ([UInt8](), content)
         while let slash = rest.firstIndex(of: UInt8(ascii: "\\")) {
             text.append(contentsOf: rest[..<slash])
@@ -192,7 +221,9 @@ struct JSONReader {
                 value = 0x10000 + ((value & 0x3FF) << 10 | low & 0x3FF)
                 rest = rest.dropFirst(6)
             }
-            guard let scalar = Unicode.Scalar(value) else { throw JSONFailure("a string has half a surrogate pair") }
+            guard let scalar = Unicode.Scalar(value) ?? replacement else {
+                throw JSONFailure("a string has half a surrogate pair")
+            }
             text.append(contentsOf: scalar.utf8)
         }
         text.append(contentsOf: rest)
@@ -200,7 +231,7 @@ struct JSONReader {
     }
 
     /// As it is written.
-    mutating func number() throws(JSONFailure) -> ArraySlice<UInt8> {
+    package mutating func number() throws(JSONFailure) -> ArraySlice<UInt8> {
         _ = peek()
         let start = offset
         _ = take("-")
@@ -216,7 +247,7 @@ struct JSONReader {
     private mutating func skipDigits() throws(JSONFailure) {
         let start = offset
         while offset < bytes.endIndex, bytes[offset] &- UInt8(ascii: "0") < 10 { offset += 1 }
-        guard offset > start else { throw expected("a digit") }
+        guard offset > start else { throw expected(.digit) }
     }
 
     private mutating func take(word: String) -> Bool {
@@ -225,57 +256,33 @@ struct JSONReader {
         return true
     }
 
-    mutating func boolean() throws(JSONFailure) -> Bool {
+    package mutating func boolean() throws(JSONFailure) -> Bool {
         if take(word: "true") { return true }
-        guard take(word: "false") else { throw expected("true or false") }
+        guard take(word: "false") else { throw expected(.boolean) }
         return false
     }
 
-    mutating func takeNull() -> Bool { take(word: "null") }
+    package mutating func takeNull() -> Bool { take(word: "null") }
 
     // MARK: Whole values
 
-    /// Strings and numbers stay as they are written, so no integer loses a digit.
-    mutating func copyValue(to writer: inout JSONWriter) throws(JSONFailure) {
+    package mutating func skipValue() throws(JSONFailure) {
         switch try kind() {
         case .object:
             try beginObject()
-            writer.beginObject()
-            try copyMembers(to: &writer)
-            writer.endObject()
+            while try nextQuotedName() != nil { try skipValue() }
         case .array:
             try beginArray()
-            writer.beginArray()
-            while try nextElement() { try copyValue(to: &writer) }
-            writer.endArray()
-        case .string: writer.string(escaped: try quoted())
-        case .number: writer.literal(try number())
-        case .boolean: writer.literal(try boolean() ? "true" : "false")
-        case .null:
-            guard takeNull() else { throw expected("a value") }
-            writer.literal("null")
+            while try nextElement() { try skipValue() }
+        case .string: _ = try quoted()
+        case .number: _ = try number()
+        case .boolean: _ = try boolean()
+        case .null: if !takeNull() { throw expected(.value) }
         }
-    }
-
-    /// Those that are left of the object that is open.
-    mutating func copyMembers(to writer: inout JSONWriter, without dropped: String? = nil) throws(JSONFailure) {
-        while let name = try nextQuotedName() {
-            if let dropped, name.elementsEqual(dropped.utf8) {
-                try skipValue()
-            } else {
-                writer.name(escaped: name)
-                try copyValue(to: &writer)
-            }
-        }
-    }
-
-    mutating func skipValue() throws(JSONFailure) {
-        var nowhere = JSONWriter(byteCountMax: 0)
-        try copyValue(to: &nowhere)
     }
 
     /// The string that the next value has under this name; nil if it is no such object. Reads nothing.
-    func member(_ wanted: String) -> String? {
+    package func member(_ wanted: String) -> String? {
         var reader = self
         guard (try? reader.beginObject()) != nil else { return nil }
         while let name = try? reader.nextQuotedName() {

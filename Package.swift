@@ -18,7 +18,7 @@ let imports: KeyValuePairs = [
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
     "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule",
-    "ProtoJSON": "Transport Protobuf CMessages CPublicAPI Glibc",
+    "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "Web": "Transport ProtoJSON Router Cluster Page Logging Glibc",
     "Model": "Messages",
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
 /// The zones that a group knows, by name. They are replicated, so that all nodes compute the same times, whatever their files say.

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
 /// When the runs of a workflow begin: `minute hour day-of-month month day-of-week`, `@daily` and the like, or `@every 90s`.

@@ -60,59 +60,14 @@ package struct SearchAttributeValue {
     /// A `date-time` of RFC 3339 §5.6 as microseconds since 1970, as far as both Go and Python read it: from the year 1, without
     /// leap seconds. Nil: the text is none.
     package static func microseconds(_ text: ArraySlice<UInt8>) -> Int64? {
-        var rest = text
-        func number(_ range: ClosedRange<Int>, digits: Int = 2, then separator: String = "") -> Int? {
-            var field = rest.prefix(digits)
-            rest = rest.dropFirst(digits)
-            guard field.count == digits, let value = Int(String(decoding: field, as: UTF8.self)), field.takeDigits(),
-                range.contains(value), rest.take(separator)
-            else { return nil }
-            return value
-        }
-        guard text.count >= 20, let year = number(1...9999, digits: 4, then: "-"), let month = number(1...12, then: "-")
+        // .NET escapes the plus sign.
+        guard let time = CivilDate.time(text, plusSigns: ["+", "\\u002B", "\\u002b"]), !text.starts(with: "0000".utf8)
         else { return nil }
-        let isLeap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
-        let dayCount = month == 2 ? (isLeap ? 29 : 28) : [4, 6, 9, 11].contains(month) ? 30 : 31
-        guard let day = number(1...dayCount, then: "T"), let hour = number(0...23, then: ":"),
-            let minute = number(0...59, then: ":"), let second = number(0...59)
-        else { return nil }
-        var fraction = 0
-        if rest.take(".") {
-            let digits = rest
-            guard rest.takeDigits() else { return nil }
-            fraction = (digits[..<rest.startIndex] + "00000".utf8).prefix(6).reduce(0) { 10 * $0 + Int($1 & 15) }
-        }
-        var offset = 0
-        if !rest.take("Z") {
-            // .NET escapes the plus sign.
-            let sign = rest.take("-") ? -1 : rest.take("+") || rest.take("\\u002B") || rest.take("\\u002b") ? 1 : 0
-            guard sign != 0, let hours = number(0...23, then: ":"), let minutes = number(0...59) else { return nil }
-            offset = sign * (60 * hours + minutes)
-        }
-        // Days from the civil date, counted in years that begin in March.
-        let (shifted, moved) = month > 2 ? (year, month - 3) : (year - 1, month + 9)
-        let days = 365 * shifted + shifted / 4 - shifted / 100 + shifted / 400 + (153 * moved + 2) / 5 + day - 719_469
-        return rest.isEmpty
-            ? Int64((((days * 24 + hour) * 60 + minute - offset) * 60 + second) * 1_000_000 + fraction) : nil
+        return time.seconds * 1_000_000 + Int64(time.nanos / 1_000)
     }
 
     /// Returns the text of a `Scalar.text` without its escapes (RFC 8259 §7).
     package static func unescaped(_ text: ArraySlice<UInt8>) -> String {
         String(decoding: (try? JSONReader.unescape(text, replacement: "\u{FFFD}")) ?? [], as: UTF8.self)
-    }
-}
-
-extension ArraySlice<UInt8> {
-    fileprivate mutating func take(_ word: String) -> Bool {
-        guard starts(with: word.utf8) else { return false }
-        self = dropFirst(word.utf8.count)
-        return true
-    }
-
-    /// False: there is none.
-    fileprivate mutating func takeDigits() -> Bool {
-        let before = count
-        self = drop { (UInt8(ascii: "0")...UInt8(ascii: "9")).contains($0) }
-        return count < before
     }
 }

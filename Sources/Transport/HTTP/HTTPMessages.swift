@@ -1,4 +1,4 @@
-import Glibc
+import RaftoralBase
 
 /// The line and the header fields of a request that is not gRPC, of either version of HTTP.
 package struct HTTPRequestHead {
@@ -47,11 +47,9 @@ package struct HTTPResponse {
 
     /// RFC 9110 §5.6.7.
     package static func date(milliseconds: Int64) -> String? {
-        var (seconds, parts) = (time_t(milliseconds / 1000), tm())
-        guard gmtime_r(&seconds, &parts) != nil else { return nil }
-        let two = { (number: Int32) in number < 10 ? "0\(number)" : "\(number)" }
-        let day = "\(days[Int(parts.tm_wday)]), \(two(parts.tm_mday)) \(months[Int(parts.tm_mon)])"
-        return "\(day) \(parts.tm_year + 1900) \(two(parts.tm_hour)):\(two(parts.tm_min)):\(two(parts.tm_sec)) GMT"
+        let (date, clock) = CivilDate.split(seconds: milliseconds / 1_000)
+        guard date.year >= 1 else { return nil }
+        return "\(days[date.weekday]), \(date.day.padded(to: 2)) \(months[date.month - 1]) \(date.year) \(clock) GMT"
     }
 
     private static let days = "Sun Mon Tue Wed Thu Fri Sat".split(separator: " ")

@@ -98,16 +98,8 @@ public struct CronSchedule: Equatable, Sendable {
 
     /// `1h30m`, `1.5h`, `90s`, `1500ms`
     private static func duration(_ text: Substring) -> Int64? {
-        let units: [Substring: Double] = ["h": 3_600_000, "m": 60_000, "s": 1_000, "ms": 1]
-        var total = 0.0
-        var rest = text
-        while !rest.isEmpty {
-            let number = rest.prefix(while: "0123456789.".contains)
-            let name = rest[number.endIndex...].prefix(while: \.isLetter)
-            guard let count = Double(number), let unit = units[name] else { return nil }
-            total += (count * unit).rounded()
-            rest = rest[name.endIndex...]
-        }
+        let terms = DurationTerm.all(in: text, units: ["h": 3_600_000, "m": 60_000, "s": 1_000, "ms": 1]) ?? []
+        let total = terms.reduce(0) { $0 + $1.length.rounded() }
         return total > 0 ? Int64(min(total, Double(Temporal.Duration.secondsMax * 1_000))) : nil
     }
 

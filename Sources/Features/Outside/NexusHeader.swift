@@ -43,12 +43,10 @@ enum NexusHeader {
 
     static func encodedLinks(in fields: HTTPFields) -> [[UInt8]] { links(in: fields).compactMap { $0.link?.encoded() } }
 
-    /// Of `250ms`, `1.5s` or `2m`. At most an hour.
+    /// Reads `250ms`, `1.5s` or `2m`. The result is at most an hour.
     static func milliseconds(_ text: String) -> Int64? {
-        let number = text.prefix { "0123456789.".contains($0) }
-        let units: [Substring: Double] = ["ms": 1, "s": 1_000, "m": 60_000]
-        guard let value = Double(number), let unit = units[text.dropFirst(number.count)] else { return nil }
-        return Int64(min(value * unit, 3_600_000))
+        let terms = DurationTerm.all(in: text[...], units: ["ms": 1, "s": 1_000, "m": 60_000]) ?? []
+        return terms.count == 1 ? Int64(min(terms[0].length, 3_600_000)) : nil
     }
 }
 

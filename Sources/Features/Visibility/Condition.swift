@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralStorage
 import RaftoralTemporalMessages
@@ -223,18 +224,11 @@ extension FilterSyntax.Literal {
     static func nanoseconds(_ text: String) -> Int64? {
         if let count = Int64(text) { return count }
         let clock = text.split(separator: ":", omittingEmptySubsequences: false)
-        var rest = clock.count == 3 ? "\(clock[0])h\(clock[1])m\(clock[2])s"[...] : text[...]
+        let written = clock.count == 3 ? "\(clock[0])h\(clock[1])m\(clock[2])s"[...] : text[...]
         let units: [Substring: Double] = [
             "ns": 1, "us": 1e3, "µs": 1e3, "ms": 1e6, "s": 1e9, "m": 60e9, "h": 3_600e9, "d": 86_400e9,
         ]
-        var sum = 0.0
-        repeat {
-            let digits = rest.prefix { $0.isNumber || $0 == "." }
-            let unit = rest[digits.endIndex...].prefix(while: \.isLetter)
-            guard let count = Double(digits), let factor = units[unit] else { return nil }
-            sum += count * factor
-            rest = rest[unit.endIndex...]
-        } while !rest.isEmpty
-        return Int64(exactly: sum.rounded())
+        guard let terms = DurationTerm.all(in: written, units: units) else { return nil }
+        return Int64(exactly: terms.reduce(0) { $0 + $1.length }.rounded())
     }
 }

@@ -15,32 +15,28 @@ public struct CronSchedule: Equatable, Sendable {
     private var isAnyDay = true
     private var isAnyWeekday = true
 
-    private static let names = [
-        "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *", "@monthly": "0 0 1 * *", "@weekly": "0 0 * * 0",
-        "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
-    ]
-    private static let utcPrefixes: Set<Substring> = ["CRON_TZ=UTC", "CRON_TZ=Etc/UTC", "TZ=UTC", "TZ=Etc/UTC"]
-    private static let monthNames = "jan feb mar apr may jun jul aug sep oct nov dec".split(separator: " ")
-    private static let dayNames = "sun mon tue wed thu fri sat".split(separator: " ")
-
     /// Nil for text that is no schedule, or names no day, such as the 30th of February.
     /// - Parameter zones: nil, too, for another zone than these and UTC.
     public init?(_ text: String, zones: TimeZones = [:]) {
-        var fields = text.split(whereSeparator: \.isWhitespace)
-        let zoneName = Self.zoneName(in: text)
+        // Every start comes here, and few have a schedule.
+        guard !text.isEmpty else { return nil }
+        let words = CronWords(text[...])
+        let (fields, zoneName) = (words.fields, Self.zoneName(in: text))
         if let zoneName, zones[zoneName] == nil { return nil }
-        if let first = fields.first, zoneName != nil || Self.utcPrefixes.contains(first) { fields.removeFirst() }
+        if zoneName == nil, let name = words.zone, name != "UTC", name != "Etc/UTC" { return nil }
         if fields.count == 2, fields[0] == "@every" {
             guard let milliseconds = Self.duration(fields[1]) else { return nil }
             kind = .every(milliseconds: max(1, milliseconds / 1_000) * 1_000)
             return
         }
-        if fields.count == 1, let named = Self.names[String(fields[0])] { fields = named.split(separator: " ") }
-        guard fields.count == 5, let minutes = Self.field(fields[0], 0...59), let hours = Self.field(fields[1], 0...23),
-            let days = Self.field(fields[2], 1...31), let months = Self.field(fields[3], 1...12, Self.monthNames, 1),
-            let weekdays = Self.field(fields[4], 0...6, Self.dayNames, 0)
-        else { return nil }
-        kind = .fields(minutes: minutes, hours: hours, days: days, months: months, weekdays: weekdays)
+        guard fields.count == 5 else { return nil }
+        var values: [Set<Int>] = []
+        for (var field, text) in zip(CalendarField.all.dropFirst(), fields) {
+            field.isOfWorkflow = true
+            guard let ranges = try? field.parse(String(text)) else { return nil }
+            values.append(ranges.values)
+        }
+        kind = .fields(minutes: values[0], hours: values[1], days: values[2], months: values[3], weekdays: values[4])
         isAnyDay = Self.isUnrestricted(fields[2])
         isAnyWeekday = Self.isUnrestricted(fields[4])
         guard next(after: 0) != nil else { return nil }
@@ -49,51 +45,13 @@ public struct CronSchedule: Equatable, Sendable {
 
     /// Nil for UTC.
     package static func zoneName(in text: String) -> String? {
-        guard !text.isEmpty else { return nil }
-        let first = text.drop(while: \.isWhitespace).prefix { !$0.isWhitespace }
-        guard let prefix = ["CRON_TZ=", "TZ="].first(where: { first.hasPrefix($0) }) else { return nil }
-        let name = String(first.dropFirst(prefix.count))
+        guard !text.isEmpty, let name = CronWords(text[...]).zone else { return nil }
         return TimeZoneRules.isUTC(name) ? nil : name
     }
 
     /// For Temporal's server `*/2` is a restriction, and `1,*` is none. Unix cron looks only at the first character.
     private static func isUnrestricted(_ field: Substring) -> Bool {
         field.split(separator: ",").contains { ["*", "?", "*/1", "?/1"].contains($0) }
-    }
-
-    /// `1,5-10/2,*/15`, with names for numbers.
-    private static func field(
-        _ text: Substring, _ range: ClosedRange<Int>, _ names: [Substring] = [], _ first: Int = 0
-    ) -> Set<Int>? {
-        func number(_ text: Substring) -> Int? {
-            if let place = names.firstIndex(of: Substring(text.lowercased())) { return place + first }
-            guard text.allSatisfy(\.isASCII), text.allSatisfy(\.isNumber), let number = Int(text) else { return nil }
-            return range.contains(number) ? number : nil
-        }
-        var numbers: Set<Int> = []
-        for part in text.split(separator: ",", omittingEmptySubsequences: false) {
-            let pieces = part.split(separator: "/", omittingEmptySubsequences: false)
-            guard (1...2).contains(pieces.count) else { return nil }
-            var step = 1
-            if pieces.count == 2 {
-                guard let given = Int(pieces[1]), given > 0 else { return nil }
-                step = given
-            }
-            let ends = pieces[0].split(separator: "-", omittingEmptySubsequences: false)
-            let low: Int
-            let high: Int
-            if pieces[0] == "*" || pieces[0] == "?" {
-                (low, high) = (range.lowerBound, range.upperBound)
-            } else if let one = number(ends[0]), ends.count == 1 {
-                (low, high) = (one, pieces.count == 2 ? range.upperBound : one)
-            } else if ends.count == 2, let one = number(ends[0]), let other = number(ends[1]), one <= other {
-                (low, high) = (one, other)
-            } else {
-                return nil
-            }
-            numbers.formUnion(stride(from: low, through: high, by: step))
-        }
-        return numbers
     }
 
     /// `1h30m`, `1.5h`, `90s`, `1500ms`

@@ -10,7 +10,7 @@ let imports: KeyValuePairs = [
     "Storage": "Raft CSQLite CChecksum DequeModule Glibc",
     "StorageTesting": "Storage",
     "Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib DequeModule Glibc",
-    "Reactor": "CUV CUVShims CCurlShims CMicroHTTPDShims DequeModule HeapModule Glibc Synchronization",
+    "Reactor": "CUV CUVShims CCurlShims DequeModule HeapModule Glibc Synchronization",
     "Protobuf": "CProtobuf Glibc",
     "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
     "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
@@ -48,7 +48,7 @@ let imports: KeyValuePairs = [
 /// Each folder Tests/NAMETests, and the modules that it needs besides NAME and those below it.
 let tests: KeyValuePairs = [
     "Base": "", "Telemetry": "", "Raft": "RaftTrace", "Storage": "Reactor StorageTesting", "Transport": "",
-    "Reactor": "",
+    "Reactor": "Transport",
     "Messages": "TestMessages TemporalMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages",
     "Cluster": "", "Engine": "EngineTrace",
     "Runtime": "Engine",
@@ -160,7 +160,6 @@ let package = Package(
         library("CProtobuf", pkgConfig: "libprotobuf-c", debian: "libprotobuf-c-dev"),
         library("COpenSSL", pkgConfig: "openssl", debian: "libssl-dev"),
         library("CZlib", pkgConfig: "zlib", debian: "zlib1g-dev"),
-        library("CMicroHTTPD", pkgConfig: "libmicrohttpd", debian: "libmicrohttpd-dev"),
         // It has no file for pkg-config.
         .systemLibrary(name: "RaftoralCHTTPParser", path: "CSystemShims/CHTTPParser"),
         shims("CSystemShims/CUVShims", "CUV"),
@@ -168,7 +167,6 @@ let package = Package(
         shims("CSystemShims/CRequestCheck"),
         shims("CSystemShims/CChecksum"),
         shims("CSystemShims/COpenSSLShims", "COpenSSL"),
-        shims("CSystemShims/CMicroHTTPDShims", "CMicroHTTPD"),
         shims("Sources/Generated/CMessages", "CProtobuf"),
         shims("Sources/Generated/CTemporalMessages", "CProtobuf CRequestCheck"),
         shims("Sources/Generated/CPublicAPI"),

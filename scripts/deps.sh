@@ -5,7 +5,7 @@ set -euo pipefail
 # libcurl is loaded at run time; its headers only check the constants of CSystemShims/CCurlShims.
 # Release builds link libjemalloc-dev. libmimalloc2.0 and procps serve swift-build.sh.
 packages=(libuv1-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libssl-dev
-    libsqlite3-dev libmicrohttpd-dev libhttp-parser-dev zlib1g-dev libcurl4-openssl-dev pkg-config python3 python3-venv curl
+    libsqlite3-dev libhttp-parser-dev zlib1g-dev libcurl4-openssl-dev pkg-config python3 python3-venv curl
     libjemalloc-dev libmimalloc2.0 procps tzdata "$@")
 
 missing=()

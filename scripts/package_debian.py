@@ -43,10 +43,6 @@ The program contains the following. third-party-licenses.gz in this folder
 has their copyright notices and licenses.
 
 {parts}
-
-libmicrohttpd is licensed under the GNU Lesser General Public License, 2.1
-or later: /usr/share/common-licenses/LGPL-2.1. "make dist" in Raftoral's
-source links the program with another version of it.
 """
 
 

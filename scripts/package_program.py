@@ -67,4 +67,3 @@ class Program:
             yield output("dpkg-query", "--show", "--showformat=${source:Package} ${source:Version}", name), Path(
                 f"/usr/share/doc/{name}/copyright"
             )
-        yield "The license of libmicrohttpd", Path("/usr/share/common-licenses/LGPL-2.1")

@@ -4,6 +4,7 @@ import RaftoralClusterClient
 import RaftoralNode
 import RaftoralReactor
 import RaftoralTelemetry
+import RaftoralTransport
 
 /// What operators and their tools ask a node over HTTP/1.1: metrics, health, version, state. Confined to its loop.
 ///
@@ -16,67 +17,57 @@ public final class AdminServer {
     public var node: Node?
 
     private let loop: EventLoop
-    private let pages: Pages
     private let listener: AdminListener
 
-    /// Holds the answers, so that the listener need not hold the server.
-    private final class Pages {
-        weak var server: AdminServer?
-    }
-
     public init(on loop: EventLoop, address: HostPort, limits: AdminLimits = AdminLimits()) throws(NetworkError) {
-        let pages = Pages()
         self.loop = loop
-        self.pages = pages
-        listener = try AdminListener(loop: loop, address: address, limits: limits) { path in
-            pages.server?.answer(path) ?? AdminListener.Answer(status: 503, body: "closed\n")
-        }
-        pages.server = self
+        listener = try AdminListener(
+            address: address, limits: limits, network: loop.adminNetwork, clock: loop.clock, turns: loop.turns)
+        listener.page = { [weak self] in self?.answer($0) }
     }
 
     public func close() { listener.close() }
 
-    private func answer(_ path: String) -> AdminListener.Answer {
+    private func answer(_ path: String) -> HTTPResponse {
         switch path {
         case "/metrics": return metrics
-        case "/livez": return AdminListener.Answer(body: "ok\n")
+        case "/livez": return HTTPResponse(text: "ok\n")
         case "/readyz": return readiness
         case "/version": return json(VersionPage(version: Version.text, nodeID: node?.id.rawValue))
         case "/debug/state": return node.map { json(StatePage($0)) } ?? starting
-        case "/":
-            return AdminListener.Answer(body: "/metrics\n/livez\n/readyz\n/version\n/debug/state\n")
-        default: return AdminListener.Answer(status: 404, body: "There is no such page; / lists those that are.\n")
+        case "/": return HTTPResponse(text: "/metrics\n/livez\n/readyz\n/version\n/debug/state\n")
+        default: return HTTPResponse(status: 404, text: "There is no such page; / lists those that are.\n")
         }
     }
 
-    private var starting: AdminListener.Answer { AdminListener.Answer(status: 503, body: "the node is starting\n") }
+    private var starting: HTTPResponse { HTTPResponse(status: 503, text: "the node is starting\n") }
 
-    private var readiness: AdminListener.Answer {
+    private var readiness: HTTPResponse {
         guard let node else { return starting }
         let reasons = node.unreadyReasons
         guard !reasons.isEmpty else {
-            return AdminListener.Answer(body: node.diskProblem.map { "ok, but \($0)\n" } ?? "ok\n")
+            return HTTPResponse(text: node.diskProblem.map { "ok, but \($0)\n" } ?? "ok\n")
         }
-        return AdminListener.Answer(status: 503, body: reasons.map { $0 + "\n" }.joined())
+        return HTTPResponse(status: 503, text: reasons.map { $0 + "\n" }.joined())
     }
 
-    private var metrics: AdminListener.Answer {
+    private var metrics: HTTPResponse {
         var exposition = Exposition()
         node?.collect(into: &exposition)
         loop.collect(into: &exposition)
         ProcessMetrics.collect(into: &exposition)
         exposition.counter("raftoral_admin_requests_total", "Requests to this listener.", listener.requestCount)
-        return AdminListener.Answer(contentType: Exposition.contentType, bytes: Array(exposition.text.utf8))
+        return HTTPResponse(contentType: Exposition.contentType, text: exposition.text)
     }
 
-    private func json(_ page: some Encodable) -> AdminListener.Answer {
+    private func json(_ page: some Encodable) -> HTTPResponse {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.prettyPrinted, .sortedKeys, .withoutEscapingSlashes]
         do {
             let data = try encoder.encode(page)
-            return AdminListener.Answer(contentType: "application/json", bytes: Array(data) + [UInt8(ascii: "\n")])
+            return HTTPResponse(contentType: "application/json", text: String(decoding: data, as: UTF8.self) + "\n")
         } catch {
-            return AdminListener.Answer(status: 500, body: "\(error)\n")
+            return HTTPResponse(status: 500, text: "\(error)\n")
         }
     }
 }

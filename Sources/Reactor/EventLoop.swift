@@ -132,6 +132,8 @@ public final class EventLoop: @unchecked Sendable {
     public var turns: any Turns { loopTurns }
     public var work: any Work { LoopWork(loop: self) }
     public var network: any Network { LoopNetwork(loop: self) }
+    /// Its listeners also accept when only the reserved descriptors are left.
+    package var adminNetwork: any Network { LoopNetwork(loop: self, usesReserve: true) }
 
     public func environment(disk: any Disk, randomSeed: UInt64) -> Environment {
         var environment = Environment(

@@ -5,15 +5,16 @@ import RaftoralBase
 /// TCP over libuv.
 final class LoopNetwork: Network {
     private let loop: EventLoop
+    private let usesReserve: Bool
 
-    init(loop: EventLoop) { self.loop = loop }
+    init(loop: EventLoop, usesReserve: Bool = false) { (self.loop, self.usesReserve) = (loop, usesReserve) }
 
     func listen(
         on address: HostPort, accept: @escaping (any Connection) -> Void
     ) throws(NetworkError) -> any Listener {
-        try TCPListener.listen(on: address, loop: loop) { [loop] descriptor, remote in
-            guard descriptor < DescriptorBudget.countForConnections(reserved: loop.limits.reservedDescriptorCount)
-            else {
+        try TCPListener.listen(on: address, loop: loop) { [loop, usesReserve] descriptor, remote in
+            let reserved = loop.limits.reservedDescriptorCount
+            guard usesReserve || descriptor < DescriptorBudget.countForConnections(reserved: reserved) else {
                 // The log and the state stores need the rest, and operators.
                 loop.refusedConnectionCount += 1
                 return closeDescriptor(descriptor)

@@ -1,5 +1,6 @@
 import Glibc
 import RaftoralBase
+import RaftoralTransport
 import XCTest
 
 @testable import RaftoralReactor
@@ -9,9 +10,11 @@ final class AdminListenerTests: LoopTestCase {
     private func listener(_ change: (inout AdminLimits) -> Void = { _ in }) throws -> AdminListener {
         var limits = AdminLimits()
         change(&limits)
-        return try AdminListener(loop: loop, address: HostPort(host: "127.0.0.1", port: 0), limits: limits) {
-            AdminListener.Answer(body: "\($0)\n")
-        }
+        let listener = try AdminListener(
+            address: HostPort(host: "127.0.0.1", port: 0), limits: limits, network: loop.adminNetwork,
+            clock: loop.clock, turns: loop.turns)
+        listener.page = { HTTPResponse(text: "\($0)\n") }
+        return listener
     }
 
     private func caller(_ address: HostPort) throws -> (any Connection, Recorder) {
@@ -33,6 +36,46 @@ final class AdminListenerTests: LoopTestCase {
         XCTAssertTrue(text.hasSuffix("/x\n"), text, line: line)
         connection.close()
         wait("closed", line: line) { !recorder.closings.isEmpty }
+    }
+
+    /// Returns the lines that arrive until the listener closes the connection, without the values of dates.
+    private func lines(after request: String, at address: HostPort) throws -> [String] {
+        let (connection, recorder) = try caller(address)
+        connection.write(request)
+        wait("closed") { !recorder.closings.isEmpty }
+        let lines = String(decoding: recorder.received, as: UTF8.self).split(whereSeparator: \.isNewline)
+        return lines.map { $0.hasPrefix("Date: ") ? "Date" : String($0) }
+    }
+
+    func testHeaderNamesAreCapitalizedAndNoHostIsNeeded() throws {
+        let listener = try listener()
+        let head = [
+            "HTTP/1.1 200 OK", "Content-Type: text/plain; charset=utf-8", "Cache-Control: no-store",
+            "X-Content-Type-Options: nosniff", "Date", "Content-Length: 3", "Connection: close",
+        ]
+        XCTAssertEqual(
+            try lines(after: "GET /%78 HTTP/1.1\r\nConnection: close\r\n\r\n", at: listener.address), head + ["/x"])
+        XCTAssertEqual(try lines(after: "HEAD /x HTTP/1.0\r\n\r\n", at: listener.address), head)
+        listener.close()
+    }
+
+    func testALongBodyIsDroppedAndALongHeadIsRefused() throws {
+        let listener = try listener { $0.connectionMemoryByteCount = 4 << 10 }
+        let filler = String(repeating: "a", count: 5_000)
+        let post = "POST / HTTP/1.1\r\nContent-Length: 5000\r\n\r\n\(filler)"
+        let found = try lines(after: post + "GET / HTTP/1.1\r\nX: \(filler)\r\n\r\n", at: listener.address)
+        XCTAssertEqual(found.filter { $0.hasPrefix("HTTP/") }.map { $0.prefix(12) }, ["HTTP/1.1 405", "HTTP/1.1 431"])
+        XCTAssertTrue(found.contains("Allow: GET, HEAD"))
+        listener.close()
+    }
+
+    func testOneAddressHasABoundedNumberOfConnections() throws {
+        let listener = try listener { $0.connectionCountPerAddressMax = 2 }
+        let callers = try (0..<3).map { _ in try caller(listener.address) }
+        wait("the third is refused") { !callers[2].1.closings.isEmpty }
+        XCTAssertEqual(callers.map(\.1.closings.isEmpty), [true, true, false])
+        listener.close()
+        wait("all are closed") { callers.allSatisfy { !$0.1.closings.isEmpty } }
     }
 
     func testItAnswersAfterItWasFull() throws {

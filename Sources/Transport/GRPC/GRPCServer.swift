@@ -9,7 +9,7 @@ public final class GRPCServer {
     let routes = RouteTable()
     private var connections: [ServerConnection] = []
     /// Those that speak HTTP/1.1, or have not shown yet what they speak.
-    private var plainConnections: [HTTP1Connection] = []
+    private(set) var plainConnections: [HTTP1Connection] = []
     private var drainCompletion: (() -> Void)?
     private(set) var isDraining = false
     /// Where the next look for an idle connection begins.
@@ -23,6 +23,9 @@ public final class GRPCServer {
     /// Gets the requests that are not gRPC, over HTTP/1.1 and HTTP/2. It answers or asks for the body before it returns.
     /// Nil: the server speaks gRPC only.
     package var serveHTTP: ((HTTPExchange) -> Void)?
+
+    /// The server of an admin port has this one timeout: for silence, and for a request with its answer. It speaks no HTTP/2.
+    var adminTimeout: Nanoseconds?
 
     /// While it is set, the server sends its clients away, and their calls fail with it (`Method.Dismissal`).
     package var dismissal: GRPCStatus? {

@@ -21,7 +21,8 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
     private let server: GRPCServer
     private let context: HTTP2Context
     private lazy var reader = HTTP1RequestReader(
-        headByteCountMax: context.limits.headerListByteCountMax, bodyByteCountMax: context.limits.messageByteCountMax)
+        headByteCountMax: context.limits.headerListByteCountMax, bodyByteCountMax: context.limits.messageByteCountMax,
+        isAtAdminPort: isAtAdminPort)
     private var phase = Phase.undecided
     private var exchange: HTTPExchange?
     private var framing = HTTP1RequestReader.Framing()
@@ -33,6 +34,8 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
     private var unsentByteCount = 0
     /// What was unsent at the last look for stalled output.
     private var unsentByteCountMark = 0
+    /// The time at which the current request, or the wait for one, began.
+    private(set) var waitStart: Nanoseconds = 0
     var timerIndex = -1
     var isAtClientPort = false
     /// The place in the server's table; the server's alone to write.
@@ -42,11 +45,14 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
         self.transport = transport
         self.server = server
         context = server.context
+        if isAtAdminPort { phase = .idle }
         wake(after: context.limits.handshakeTimeoutMilliseconds)
     }
 
     /// Nothing is lost that the caller could not send again.
     var isIdle: Bool { phase == .undecided || phase == .idle || phase == .head }
+
+    private var isAtAdminPort: Bool { server.adminTimeout != nil }
 
     private var isUnwanted: Bool { isAtClientPort ? !server.takesClients : server.isDraining }
 
@@ -166,14 +172,20 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
         endExchange()
         let reason = String(cString: http_status_str(http_status(UInt32(response.status))))
         var head = "HTTP/1.1 \(response.status) \(reason)\r\n"
-        for (name, value) in response.fields { head += "\(name): \(value)\r\n" }
-        head += keepsAlive ? "\r\n" : "connection: close\r\n\r\n"
+        for (name, value) in response.fields { head += "\(spelled(name)): \(value)\r\n" }
+        head += keepsAlive ? "\r\n" : "\(spelled("connection")): close\r\n\r\n"
         write(Array(head.utf8) + response.body)
         phase = keepsAlive ? .sending : .closing
         wake(after: context.limits.keepaliveIntervalMilliseconds)
         guard keepsAlive else { return transport.closeAfterFlush() }
         // One request in a turn, and none within the handler of the last one.
         context.postpone { [self] in continueIfSent() }
+    }
+
+    /// The admin port writes `Content-Type`, because operators' scripts may compare names with their case.
+    private func spelled(_ name: String) -> String {
+        guard isAtAdminPort else { return name }
+        return name.split(separator: "-").map { $0.prefix(1).uppercased() + $0.dropFirst() }.joined(separator: "-")
     }
 
     private func write(_ bytes: [UInt8]) {
@@ -208,10 +220,13 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
     // MARK: Time, and the end
 
     private func wake(after milliseconds: UInt64) {
-        context.timers.set(self, at: context.clock.now + .milliseconds(milliseconds))
+        let now = context.clock.now
+        if isIdle { waitStart = now }
+        context.timers.set(self, at: server.adminTimeout.map { waitStart + $0 } ?? now + .milliseconds(milliseconds))
     }
 
     func timerFired() {
+        if isAtAdminPort { return abort() }
         switch phase {
         case .answering, .closed: break
         case .idle: abort()
@@ -249,7 +264,8 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
 
     func connectionDidClose(_ reason: NetworkError) {
         guard phase != .closed else { return }
-        if transport.bufferedByteCount > 0 { transport.close() }
+        // The admin port uses reserved descriptors, so none may linger outside its count of connections.
+        if transport.bufferedByteCount > 0 || isAtAdminPort { transport.close() }
         finish()
     }
 

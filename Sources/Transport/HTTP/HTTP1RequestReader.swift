@@ -19,6 +19,8 @@ final class HTTP1RequestReader {
 
     private let headByteCountMax: Int
     private let bodyByteCountMax: Int
+    /// The admin port needs no `Host`, and drops a body of any length.
+    private let isAtAdminPort: Bool
     private let parser = UnsafeMutablePointer<http_parser>.allocate(capacity: 1)
     private var target: [UInt8] = []
     private var fields: [(name: [UInt8], value: [UInt8])] = []
@@ -29,7 +31,8 @@ final class HTTP1RequestReader {
     private var body: [UInt8] = []
     private var outcome: Result<Event, HTTPRefusal>?
 
-    init(headByteCountMax: Int, bodyByteCountMax: Int) {
+    init(headByteCountMax: Int, bodyByteCountMax: Int, isAtAdminPort: Bool = false) {
+        self.isAtAdminPort = isAtAdminPort
         self.headByteCountMax = headByteCountMax
         self.bodyByteCountMax = bodyByteCountMax
         parser.initialize(to: http_parser())
@@ -109,6 +112,7 @@ final class HTTP1RequestReader {
     }
 
     private func add(body part: UnsafeRawBufferPointer) {
+        guard !isAtAdminPort else { return }
         guard body.count + part.count <= bodyByteCountMax else {
             return stop(with: .failure(.bodyTooLarge(bodyByteCountMax)))
         }
@@ -135,7 +139,9 @@ final class HTTP1RequestReader {
                 (String(decoding: name, as: UTF8.self).lowercased(), String(decoding: value, as: UTF8.self)))
         }
         let hostCount = head.fields.count { $0.name == "host" }
-        guard hostCount == 1 || hostCount == 0 && isOld else { throw .malformed("it needs one Host header") }
+        guard hostCount == 1 || hostCount == 0 && isOld || isAtAdminPort else {
+            throw .malformed("it needs one Host header")
+        }
         // HTTP/1.0 needs no Host, and gets a default (RFC 9112 §3.3). Health checks send that; no browser does.
         (head.authority, head.target) = (head["host"] ?? "localhost", target)
         // RFC 9112 §3.2.2: the host of a whole URL counts instead.
@@ -150,7 +156,7 @@ final class HTTP1RequestReader {
             guard coding.lowercased() == "chunked", !isOld else { throw .unknownCoding }
             framing.hasBody = true
         } else if parser.pointee.content_length != .max {
-            guard parser.pointee.content_length <= UInt64(bodyByteCountMax) else {
+            guard parser.pointee.content_length <= UInt64(bodyByteCountMax) || isAtAdminPort else {
                 throw .bodyTooLarge(bodyByteCountMax)
             }
             framing.hasBody = parser.pointee.content_length > 0

@@ -87,6 +87,11 @@ mkdir "$fresh/requests"
 "$(scripts/venv.sh Examples)" -B scripts/request_table.py >"$fresh/requests/request_table.c"
 place "$fresh/requests" $generated/CTemporalMessages request_table.c
 
+# The numbers of fields that are read or written without a generated message.
+protoc --proto_path=proto --include_imports --descriptor_set_out="$fresh/own.bin" raftoral.proto peer.proto
+"$(scripts/venv.sh Examples)" -B scripts/field_numbers.py "$fresh/own.bin" >"$fresh/FieldNumbers.swift"
+place "$fresh" Sources/Protobuf/Generated FieldNumbers.swift
+
 # What server reflection serves: the descriptions of all services, as one FileDescriptorSet.
 protoc --proto_path=proto --proto_path=proto/temporal --include_imports --descriptor_set_out="$fresh/descriptors.bin" raftoral.proto \
     diagnosis.proto workflowservice.proto operatorservice.proto \

@@ -34,15 +34,16 @@ place() { # place FRESH COMMITTED PATTERN
     done
 }
 
-# PROTO is a folder of .proto files.
-generate() { # generate PROTO C SWIFT
-    local out files=("$1"/*.proto)
+# PROTO is a folder of .proto files. Each OTHER is a further file.
+generate() { # generate PROTO C SWIFT [OTHER…]
+    local out others=("${@:4}") files=("$1"/*.proto "${@:4}")
+    local folders=("${others[@]%/*}" "$1")
     out=$(mktemp -d -p "$fresh")
     mkdir "$out/c" "$out/messages"
-    protoc --proto_path="$1" --include_source_info --descriptor_set_out="$out/descriptors" "${files[@]}"
+    protoc "${folders[@]/#/--proto_path=}" --include_source_info --descriptor_set_out="$out/descriptors" "${files[@]}"
     PYTHONDONTWRITEBYTECODE=1 python3 scripts/messages "$out/descriptors" "$1/swift.toml" "$out"
     # By the names that the descriptors have.
-    protoc-c --descriptor_set_in="$out/protoc-c.descriptors" --c_out="$out/c" "${files[@]#"$1/"}"
+    protoc-c --descriptor_set_in="$out/protoc-c.descriptors" --c_out="$out/c" "${files[@]##*/}"
     place "$out/c" "$2" '*.pb-c.c'
     place "$out/c" "$2/include" '*.pb-c.h'
     place "$out/messages" "$3" '*.pb.swift'
@@ -78,7 +79,7 @@ END
 }
 
 generated=Sources/Generated
-generate proto $generated/CMessages $generated/Messages
+generate proto $generated/CMessages $generated/Messages proto/grpc/{health,reflection}/v1/*.proto
 generate proto/temporal $generated/CTemporalMessages $generated/TemporalMessages
 generate Tests/Messages/proto Tests/Messages/C Tests/Messages/Swift
 

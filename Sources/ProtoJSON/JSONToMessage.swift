@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// Encodes the message that JSON describes (protobuf.dev, "ProtoJSON Format").

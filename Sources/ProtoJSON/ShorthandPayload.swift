@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 import RaftoralTransport
 
 /// A payload of Temporal's API, for which its JSON value may stand (temporalio/proposals, api/http-api.md, "Payload Formatting").

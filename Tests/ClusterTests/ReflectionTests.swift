@@ -29,7 +29,7 @@ final class ReflectionTests: XCTestCase {
             _ = ReflectionService.answer(bytes, .own, ["a"])
             _ = try? HealthCheckRequest(decoding: bytes)
             _ = try? HealthCheckResponse(decoding: bytes)
-            _ = try? DescriptorSet(bytes)
+            _ = DescriptorSet(bytes)
         }
     }
 
@@ -45,7 +45,7 @@ final class ReflectionTests: XCTestCase {
         XCTAssertEqual(try HealthCheckRequest(decoding: unknown).service, "x")
         XCTAssertThrowsError(try HealthCheckRequest(decoding: [0x0A, 1, 0xFF]))
         XCTAssertThrowsError(try HealthCheckRequest(decoding: [0x08, 1]))
-        XCTAssertEqual(try HealthCheckResponse(decoding: [0x08, 0x63]).status, .unknown)
+        XCTAssertEqual(try HealthCheckResponse(decoding: [0x08, 0x63]).status, .unrecognized(0x63))
     }
 
     func test_healthMessagesGoRoundTrip() throws {

@@ -1,11 +1,12 @@
+import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTransport
 
+package typealias HealthStatus = HealthCheckResponse.ServingStatus
+
 /// `grpc.health.v1.Health`: the node's readiness, whichever of its services is named.
 final class HealthService {
-    static let watch = "/grpc.health.v1.Health/Watch"
-
     private let node: NodeContext
     private let readiness: Readiness
     private let server: GRPCServer
@@ -24,7 +25,7 @@ final class HealthService {
             }
             call.respond(HealthCheckResponse(status: status))
         }
-        router.serve(stream: Self.watch) { [weak self] stream in
+        router.serve(stream: HealthPath.watch) { [weak self] stream in
             stream.onMessage = { [weak self, unowned stream] bytes in
                 do throws(DecodingFailure) {
                     self?.watch(try HealthCheckRequest(decoding: bytes).service, stream)

@@ -1,5 +1,5 @@
-import RaftoralBase
 import RaftoralCMessages
+import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTransport
@@ -31,69 +31,31 @@ enum ReflectionService {
 
     /// The encoded answer to an encoded ServerReflectionRequest; nil when it is none.
     static func answer(_ request: [UInt8], _ descriptors: DescriptorSet, _ services: [String]) -> [UInt8]? {
-        var host: ArraySlice<UInt8> = []
-        var question: (field: UInt64, text: ArraySlice<UInt8>)?
-        var fields = ProtobufFields(request[...])
-        do throws(ProtobufFields.Malformed) {
-            while let (field, value) = try fields.next() {
-                guard case .bytes(let bytes) = value else { continue }
-                switch field {
-                case 1: host = bytes
-                case 3...7: question = (field, bytes)
-                default: break
-                }
-            }
-        } catch {
-            return nil
+        guard let request = try? ServerReflectionRequest(decoding: request) else { return nil }
+        func failure(_ code: GRPCCode, _ message: String) -> ServerReflectionResponse.MessageResponse {
+            .errorResponse(
+                .init(
+                    errorCode: Int32(code.rawValue),
+                    errorMessage: String(message.prefix(GRPCStatus.messageByteCountMax))))
         }
-        var response = ProtobufWriter()
-        if !host.isEmpty { response.bytes(1, host) }
-        response.bytes(2, request)
-        add(answerTo: question, descriptors, services, to: &response)
-        return response.bytes
-    }
-
-    private static func add(
-        answerTo question: (field: UInt64, text: ArraySlice<UInt8>)?, _ descriptors: DescriptorSet,
-        _ services: [String], to response: inout ProtobufWriter
-    ) {
-        let text = question.flatMap { String(validating: $0.text, as: UTF8.self) } ?? ""
-        switch question?.field {
-        case 3: add(descriptors.file(named: text), "file \(text)", to: &response)
-        case 4: add(descriptors.file(containing: text), "symbol \(text)", to: &response)
-        case 5: add(error: .notFound, "there are no extensions here", to: &response)
-        case 6:
-            guard descriptors.file(containing: text) != nil else {
-                return add(error: .notFound, "there is no type \(text) here", to: &response)
-            }
-            var numbers = ProtobufWriter()
-            numbers.text(1, text)
-            response.bytes(5, numbers.bytes)
-        case 7:
-            var list = ProtobufWriter()
-            for service in services {
-                var name = ProtobufWriter()
-                name.text(1, service)
-                list.bytes(1, name.bytes)
-            }
-            response.bytes(6, list.bytes)
-        default: add(error: .invalidArgument, "the request asks nothing that is known here", to: &response)
+        // The caller asks by name for the files that this one imports.
+        func found(_ file: [UInt8]?, _ what: String) -> ServerReflectionResponse.MessageResponse {
+            guard let file else { return failure(.notFound, "there is no \(what) here") }
+            return .fileDescriptorResponse(.init(fileDescriptorProto: [file]))
         }
-    }
-
-    private static func add(_ file: [UInt8]?, _ what: String, to response: inout ProtobufWriter) {
-        guard let file else { return add(error: .notFound, "there is no \(what) here", to: &response) }
-        // What it imports is asked for by name.
-        var files = ProtobufWriter()
-        files.bytes(1, file)
-        response.bytes(4, files.bytes)
-    }
-
-    private static func add(error code: GRPCCode, _ message: String, to response: inout ProtobufWriter) {
-        var error = ProtobufWriter()
-        error.number(1, UInt64(code.rawValue))
-        error.text(2, String(message.prefix(GRPCStatus.messageByteCountMax)))
-        response.bytes(7, error.bytes)
+        let answer: ServerReflectionResponse.MessageResponse =
+            switch request.messageRequest {
+            case .fileByFilename(let name): found(descriptors.file(named: name), "file \(name)")
+            case .fileContainingSymbol(let name): found(descriptors.file(containing: name), "symbol \(name)")
+            case .fileContainingExtension: failure(.notFound, "there are no extensions here")
+            case .allExtensionNumbersOfType(let name) where descriptors.file(containing: name) == nil:
+                failure(.notFound, "there is no type \(name) here")
+            case .allExtensionNumbersOfType(let name): .allExtensionNumbersResponse(.init(baseTypeName: name))
+            case .listServices: .listServicesResponse(.init(service: services.map { .init(name: $0) }))
+            case nil: failure(.invalidArgument, "the request asks nothing that is known here")
+            }
+        return ServerReflectionResponse(validHost: request.host, originalRequest: request, messageResponse: answer)
+            .encoded()
     }
 }
 
@@ -106,92 +68,41 @@ struct DescriptorSet {
     static let own: DescriptorSet = {
         var byteCount = 0
         let start = raftoral_descriptor_set(&byteCount)
-        let bytes = Array(UnsafeBufferPointer(start: start, count: byteCount))
-        guard let own = try? DescriptorSet(bytes) else { invariantBroken("the generated descriptors can be read") }
-        return own
+        return DescriptorSet(Array(UnsafeBufferPointer(start: start, count: byteCount)))
     }()
 
-    init(_ bytes: [UInt8]) throws(ProtobufFields.Malformed) {
-        for (field, value) in try Self.messages(in: bytes[...]) where field == 1 { try add(file: value) }
+    init(_ bytes: [UInt8]) {
+        for encoded in NumberedFields(bytes[...]).all(FileSetField.file) {
+            let file = NumberedFields(encoded)
+            let (name, scope) = (file.text(FileField.name), file.text(FileField.package))
+            files[name] = Array(encoded)
+            var symbols = Self.symbols(file.parts(FileField.messageType), enums: file.parts(FileField.enumType))
+            for service in file.parts(FileField.service) {
+                let methods = service.parts(ServiceField.method).map { $0.text(MethodField.name) }
+                symbols += Self.symbols(of: service.text(ServiceField.name), members: methods)
+            }
+            for symbol in symbols { fileOfSymbol[scope + "." + symbol] = name }
+        }
     }
 
     func file(named name: String) -> [UInt8]? { files[name] }
 
     func file(containing symbol: String) -> [UInt8]? { fileOfSymbol[symbol].flatMap { files[$0] } }
 
-    private mutating func add(file: ArraySlice<UInt8>) throws(ProtobufFields.Malformed) {
-        let fields = try Self.messages(in: file)
-        let name = Self.text(1, fields)
-        let package = Self.text(2, fields)
-        files[name] = Array(file)
-        for (field, value) in fields {
-            switch field {
-            case 4: try addMessage(value, in: package, name)
-            case 5: try addEnumeration(value, in: package, name)
-            case 6: try addService(value, in: package, name)
-            default: break
-            }
+    /// Returns the names that these types declare, relative to their scope. The values of an enum stand beside it.
+    private static func symbols(_ messages: [NumberedFields], enums: [NumberedFields]) -> [String] {
+        var found = enums.map { $0.text(EnumField.name) }
+        found += enums.flatMap { $0.parts(EnumField.value) }.map { $0.text(EnumValueField.name) }
+        for message in messages {
+            var members = symbols(message.parts(MessageField.nestedType), enums: message.parts(MessageField.enumType))
+            members += message.parts(MessageField.field).map { $0.text(MemberField.name) }
+            members += message.parts(MessageField.oneofDecl).map { $0.text(OneofField.name) }
+            found += symbols(of: message.text(MessageField.name), members: members)
         }
+        return found
     }
 
-    // Fields of DescriptorProto: 1 name, 2 field, 3 nested message, 4 nested enum, 8 oneof.
-    private mutating func addMessage(
-        _ bytes: ArraySlice<UInt8>, in scope: String, _ file: String
-    ) throws(ProtobufFields.Malformed) {
-        let fields = try Self.messages(in: bytes)
-        let name = add(Self.text(1, fields), in: scope, file)
-        for (field, value) in fields {
-            switch field {
-            case 2, 8: _ = add(Self.text(1, try Self.messages(in: value)), in: name, file)
-            case 3: try addMessage(value, in: name, file)
-            case 4: try addEnumeration(value, in: name, file)
-            default: break
-            }
-        }
-    }
-
-    // Fields of EnumDescriptorProto: 1 name, 2 value. Values stand in the scope of their enum's parent.
-    private mutating func addEnumeration(
-        _ bytes: ArraySlice<UInt8>, in scope: String, _ file: String
-    ) throws(ProtobufFields.Malformed) {
-        let fields = try Self.messages(in: bytes)
-        _ = add(Self.text(1, fields), in: scope, file)
-        for (field, value) in fields where field == 2 {
-            _ = add(Self.text(1, try Self.messages(in: value)), in: scope, file)
-        }
-    }
-
-    // Fields of ServiceDescriptorProto: 1 name, 2 method.
-    private mutating func addService(
-        _ bytes: ArraySlice<UInt8>, in scope: String, _ file: String
-    ) throws(ProtobufFields.Malformed) {
-        let fields = try Self.messages(in: bytes)
-        let name = add(Self.text(1, fields), in: scope, file)
-        for (field, value) in fields where field == 2 {
-            _ = add(Self.text(1, try Self.messages(in: value)), in: name, file)
-        }
-    }
-
-    /// The full name.
-    private mutating func add(_ name: String, in scope: String, _ file: String) -> String {
-        let full = scope.isEmpty ? name : "\(scope).\(name)"
-        fileOfSymbol[full] = file
-        return full
-    }
-
-    /// The fields that are texts or messages.
-    private static func messages(
-        in bytes: ArraySlice<UInt8>
-    ) throws(ProtobufFields.Malformed) -> [(field: UInt64, value: ArraySlice<UInt8>)] {
-        var result: [(field: UInt64, value: ArraySlice<UInt8>)] = []
-        var fields = ProtobufFields(bytes)
-        while let (field, value) = try fields.next() {
-            if case .bytes(let bytes) = value { result.append((field, bytes)) }
-        }
-        return result
-    }
-
-    private static func text(_ field: UInt64, _ fields: [(field: UInt64, value: ArraySlice<UInt8>)]) -> String {
-        fields.first { $0.field == field }.map { String(decoding: $0.value, as: UTF8.self) } ?? ""
+    private static func symbols(of name: String, members: [String]) -> [String] {
+        [name] + members.map { name + "." + $0 }
     }
 }

@@ -125,5 +125,15 @@ package enum AllMessages {
         MembershipCommand.self,
         MembershipRecord.self,
         MembershipState.self,
+        HealthCheckRequest.self,
+        HealthCheckResponse.self,
+        ServerReflectionRequest.self,
+        ExtensionRequest.self,
+        ServerReflectionResponse.self,
+        FileDescriptorResponse.self,
+        ExtensionNumberResponse.self,
+        ListServiceResponse.self,
+        ServiceResponse.self,
+        ErrorResponse.self,
     ]
 }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 
 /// A payload of Temporal's API as the body of a Nexus request or response, with the media types that Temporal uses.
 package struct NexusContent {

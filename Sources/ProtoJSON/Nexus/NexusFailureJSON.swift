@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralProtobuf
 
 /// A failure as Nexus has it in JSON, and its conversion from and to an encoded failure of Temporal's API.
 package struct NexusFailureJSON {

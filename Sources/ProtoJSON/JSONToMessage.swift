@@ -15,7 +15,7 @@ struct JSONToMessage {
     let shorthand: Transcoder.ShorthandReading
     let byteCountMax: Int
     var reader: JSONReader
-    var output = WireOutput()
+    var output = [UInt8]()
     var anyDepth = 0
     var valueCount = 0
 
@@ -72,8 +72,8 @@ struct JSONToMessage {
         while let name = try reader.nextName() {
             let key = try encode(text: Array(name.utf8), as: keyField)
             guard seen.insert(key).inserted else { throw JSONFailure("\"\(shortened(name))\" is given twice") }
-            let start = output.bytes.count
-            output.append(key[...])
+            let start = output.count
+            output += key
             do { try value(valueField) } catch { throw error.within(name) }
             output.wrap(from: start, as: field.number)
         }
@@ -94,7 +94,7 @@ struct JSONToMessage {
         var encoder = Self(
             schema: schema, shorthand: .never, byteCountMax: byteCountMax, reader: JSONReader(json.bytes[...]))
         try encoder.value(field)
-        return encoder.output.bytes
+        return encoder.output
     }
 
     /// One value, with the field's key.
@@ -104,20 +104,27 @@ struct JSONToMessage {
             throw JSONFailure("the request has more than \(Self.valueCountMax) values: send fewer")
         }
         if let type = field.message {
-            let start = output.bytes.count
+            let start = output.count
             try message(type)
             output.wrap(from: start, as: field.number)
         } else if field.kind == .string {
-            output.bytes(field.number, try reader.string()[...])
+            output.appendField(field.number, try reader.string())
         } else if field.kind == .bytes {
             guard let bytes = Base64.decode(eitherAlphabet: try reader.string()) else {
                 throw JSONFailure("expected base64")
             }
-            output.bytes(field.number, bytes[...])
+            output.appendField(field.number, bytes)
         } else {
-            output.number(field.number, try number(field), fixedWidth: field.kind.fixedWidth)
+            let bits = try number(field)
+            FieldWriter.append(to: &output) { writer in
+                switch field.kind.fixedWidth {
+                case 8: writer.fixed64(field.number, bits)
+                case 4: writer.fixed32(field.number, UInt32(truncatingIfNeeded: bits))
+                default: writer.varint(field.number, bits)
+                }
+            }
         }
-        guard output.bytes.count <= byteCountMax else {
+        guard output.count <= byteCountMax else {
             throw JSONFailure("the request has more than \(byteCountMax) bytes as protobuf: send less")
         }
     }
@@ -173,8 +180,8 @@ struct JSONToMessage {
         guard try reader.kind() == .string, let time = parse(try reader.string()) else {
             throw JSONFailure("expected \(wanted)")
         }
-        if time.seconds != 0 { output.number(1, UInt64(truncatingIfNeeded: time.seconds)) }
-        if time.nanos != 0 { output.number(2, UInt64(truncatingIfNeeded: time.nanos)) }
+        if time.seconds != 0 { output.appendField(1, varint: UInt64(truncatingIfNeeded: time.seconds)) }
+        if time.nanos != 0 { output.appendField(2, varint: UInt64(truncatingIfNeeded: time.nanos)) }
     }
 
     private mutating func fieldMask() throws(JSONFailure) {
@@ -182,7 +189,7 @@ struct JSONToMessage {
         guard text.utf8.count <= Self.fieldMaskByteCountMax,
             text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "." || $0 == ",") })
         else { throw JSONFailure(#"expected names of fields, such as "priority,retryPolicy.maximumAttempts""#) }
-        for path in text.split(separator: ",") { output.text(1, snakeCase(String(path))) }
+        for path in text.split(separator: ",") { output.appendField(1, snakeCase(String(path)).utf8) }
     }
 
     private mutating func any() throws(JSONFailure) {
@@ -195,12 +202,12 @@ struct JSONToMessage {
         guard anyDepth < Self.anyDepthMax else { throw JSONFailure("Any is nested more than \(anyDepth) levels deep") }
         anyDepth += 1
         defer { anyDepth -= 1 }
-        output.text(1, url)
-        let start = output.bytes.count
+        output.appendField(1, url.utf8)
+        let start = output.count
         if type.isWellKnown {
             try reader.beginObject()
             while let name = try reader.nextName() {
-                guard name == "@type" || name == "value" && output.bytes.count == start else {
+                guard name == "@type" || name == "value" && output.count == start else {
                     throw JSONFailure("expected only \"@type\" and \"value\"")
                 }
                 if name == "value" { try message(type) } else { try reader.skipValue() }

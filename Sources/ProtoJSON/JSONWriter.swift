@@ -127,9 +127,9 @@ extension JSONReader {
     }
 
     /// Copies the remaining members of the open object.
-    mutating func copyMembers(to writer: inout JSONWriter, without dropped: String? = nil) throws(JSONFailure) {
+    mutating func copyMembers(to writer: inout JSONWriter, without dropped: [String] = []) throws(JSONFailure) {
         while let name = try nextQuotedName() {
-            if let dropped, name.elementsEqual(dropped.utf8) {
+            if dropped.contains(where: { name.elementsEqual($0.utf8) }) {
                 try skipValue()
             } else {
                 writer.name(escaped: name)

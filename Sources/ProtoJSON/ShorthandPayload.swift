@@ -11,6 +11,11 @@ struct ShorthandPayload {
     private var metadata: [(name: String, value: ArraySlice<UInt8>)] = []
     private var data: ArraySlice<UInt8> = []
 
+    init(_ metadata: [(String, String)], data: [UInt8]) {
+        self.data = data[...]
+        for (name, text) in metadata { add(name, text) }
+    }
+
     private func text(_ name: String) -> String? {
         metadata.last { $0.name == name }.map { String(decoding: $0.value, as: UTF8.self) }
     }
@@ -36,7 +41,7 @@ struct ShorthandPayload {
             add("messageType", type)
             try reader.beginObject()
             writer.beginObject()
-            try reader.copyMembers(to: &writer, without: Self.messageTypeName)
+            try reader.copyMembers(to: &writer, without: [Self.messageTypeName])
             writer.endObject()
         } else {
             add("encoding", "json/plain")
@@ -70,14 +75,14 @@ struct ShorthandPayload {
         guard let encoding = text("encoding"), hasData || !needsData || encoding == "binary/null" else { return nil }
     }
 
-    func write(to output: inout WireOutput) {
+    func write(to output: inout [UInt8]) {
         for (name, value) in metadata {
-            let start = output.bytes.count
-            output.text(1, name)
-            output.bytes(2, value)
+            let start = output.count
+            output.appendField(1, name.utf8)
+            output.appendField(2, value)
             output.wrap(from: start, as: 1)
         }
-        if !data.isEmpty { output.bytes(2, data) }
+        if !data.isEmpty { output.appendField(2, data) }
     }
 
     // MARK: To JSON

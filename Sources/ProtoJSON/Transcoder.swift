@@ -40,7 +40,7 @@ package struct Transcoder {
         if encoder.reader.isAtEnd { return [] }
         try encoder.message(type)
         try encoder.reader.end()
-        return encoder.output.bytes
+        return encoder.output
     }
 
     private func encoder(of json: ArraySlice<UInt8>) -> JSONToMessage {
@@ -64,10 +64,9 @@ package struct Transcoder {
                 guard last.isRepeated || seen.insert(path.map(\.number)).inserted else {
                     throw JSONFailure("the URL gives it twice")
                 }
-                var output = WireOutput()
-                output.append(try encoder(of: []).encode(text: text, as: last)[...])
+                var output = try encoder(of: []).encode(text: text, as: last)
                 for field in path.dropLast().reversed() { output.wrap(from: 0, as: field.number) }
-                overlay = Self.merging(output.bytes[...], into: overlay[...], type)
+                overlay = Self.merging(output[...], into: overlay[...], type)
             } catch {
                 throw error.within(name)
             }
@@ -82,18 +81,18 @@ package struct Transcoder {
         let field = { (number: UInt64) in type.place(of: number).map { type.fields[$0] } }
         let added = encodedFields(of: overlay)
         let replacing = Set(added.map(\.number).filter { field($0)?.isRepeated == false })
-        var (output, replaced) = (WireOutput(), [UInt64: ArraySlice<UInt8>]())
+        var (output, replaced) = ([UInt8](), [UInt64: ArraySlice<UInt8>]())
         for old in encodedFields(of: message) {
-            if replacing.contains(old.number) { replaced[old.number] = old.content } else { output.append(old.whole) }
+            if replacing.contains(old.number) { replaced[old.number] = old.content } else { output += old.whole }
         }
         for new in added {
             if let old = replaced[new.number], let inner = field(new.number)?.message, inner.form == .plain {
-                output.bytes(new.number, merging(new.content, into: old, inner)[...])
+                output.appendField(new.number, merging(new.content, into: old, inner))
             } else {
-                output.append(new.whole)
+                output += new.whole
             }
         }
-        return output.bytes
+        return output
     }
 
     private static func encodedFields(of message: ArraySlice<UInt8>)

@@ -31,7 +31,7 @@ public struct FieldWriter: ~Copyable {
     }
 
     @inline(__always)
-    private static func withBytes<Output>(
+    fileprivate static func withBytes<Output>(
         of write: (inout FieldWriter) -> Void, _ take: (UnsafeBufferPointer<UInt8>) -> Output
     ) -> Output {
         withUnsafeTemporaryAllocation(of: UInt8.self, capacity: stackByteCount) { buffer in
@@ -235,5 +235,27 @@ public struct FieldWriter: ~Copyable {
     @inlinable
     public static func descending<Value>(_ map: [Bool: Value]) -> [(key: Bool, value: Value)] {
         map.ordered { $0.key && !$1.key }
+    }
+}
+
+// These serve callers that learn the fields of a message from the first to the last. They also write default values.
+extension [UInt8] {
+    package mutating func appendField(_ field: UInt64, varint: UInt64) {
+        FieldWriter.append(to: &self) { $0.varint(field, varint) }
+    }
+
+    package mutating func appendField(_ field: UInt64, _ content: some Collection<UInt8>) {
+        insertHeader(field, byteCount: content.count, at: count)
+        append(contentsOf: content)
+    }
+
+    /// The bytes from `start` on become the content of a field.
+    package mutating func wrap(from start: Int, as field: UInt64) {
+        insertHeader(field, byteCount: count - start, at: start)
+    }
+
+    private mutating func insertHeader(_ field: UInt64, byteCount: Int, at index: Int) {
+        // The content is not in the writer, so its mark lies before the writer's first byte.
+        FieldWriter.withBytes(of: { $0.header(field, since: -byteCount) }, { insert(contentsOf: $0, at: index) })
     }
 }

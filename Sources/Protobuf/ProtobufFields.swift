@@ -1,5 +1,3 @@
-import RaftoralBase
-
 /// The fields of an encoded message one after the other, for the few messages that have no generated code. Never traps
 /// and never reads beyond its bytes, whatever they are.
 package struct ProtobufFields {
@@ -59,56 +57,34 @@ package struct ProtobufFields {
 }
 
 extension UnsafeRawBufferPointer {
-    /// The content of the first field of this number in an encoded message, without any copy. Nil: there is none, or a field
-    /// before it is malformed or has a fixed size.
-    package func protobufField(_ number: UInt64) -> UnsafeRawBufferPointer? {
-        var place = 0
-        func varint() -> UInt64? {
-            var (value, shift): (UInt64, UInt64) = (0, 0)
-            while place < count, shift < 64 {
-                value |= UInt64(self[place] & 0x7F) &<< shift
-                (place, shift) = (place + 1, shift + 7)
-                if self[place - 1] < 0x80 { return value }
-            }
-            return nil
-        }
-        while let key = varint(), let value = varint() {
+    /// Returns the next field with a length in an encoded message, without any copy, and moves `offset` behind it. Returns nil at
+    /// the end, and at a field that is malformed or has a fixed size.
+    @inlinable @inline(__always)
+    package func nextProtobufField(at offset: inout Int) -> (number: UInt64, content: Self)? {
+        while let key = varint(at: &offset), let value = varint(at: &offset) {
             if key & 7 == 0 { continue }
-            guard key & 7 == 2, value <= UInt64(count - place) else { return nil }
-            if key >> 3 == number { return UnsafeRawBufferPointer(rebasing: self[place..<(place + Int(value))]) }
-            place += Int(value)
+            guard key & 7 == 2, value <= UInt64(count - offset) else { return nil }
+            defer { offset += Int(value) }
+            return (key >> 3, Self(rebasing: self[offset..<(offset + Int(value))]))
         }
         return nil
     }
-}
 
-/// Writes an encoded message field by field.
-package struct ProtobufWriter {
-    package private(set) var bytes: [UInt8] = []
-
-    package init() {}
-
-    /// 0 is the default and not written.
-    package mutating func number(_ field: UInt64, _ value: UInt64) {
-        guard value != 0 else { return }
-        Self.append(field << 3, to: &bytes)
-        Self.append(value, to: &bytes)
+    /// Returns the content of the first field of this number that `nextProtobufField` finds.
+    package func protobufField(_ number: UInt64) -> Self? {
+        var offset = 0
+        while let field = nextProtobufField(at: &offset) { if field.number == number { return field.content } }
+        return nil
     }
 
-    package mutating func bytes(_ field: UInt64, _ value: some Collection<UInt8>) {
-        Self.append(field << 3 | 2, to: &bytes)
-        Self.append(UInt64(value.count), to: &bytes)
-        bytes.append(contentsOf: value)
-    }
-
-    package mutating func text(_ field: UInt64, _ value: String) { bytes(field, value.utf8) }
-
-    private static func append(_ varint: UInt64, to bytes: inout [UInt8]) {
-        var rest = varint
-        while rest >= 0x80 {
-            bytes.append(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
+    @inlinable
+    func varint(at offset: inout Int) -> UInt64? {
+        var (value, shift): (UInt64, UInt64) = (0, 0)
+        while offset < count, shift < 64 {
+            value |= UInt64(self[offset] & 0x7F) &<< shift
+            (offset, shift) = (offset + 1, shift + 7)
+            if self[offset - 1] < 0x80 { return value }
         }
-        bytes.append(UInt8(rest))
+        return nil
     }
 }

@@ -9,10 +9,10 @@ package struct StatusDetails {
     package init(encoded: [UInt8]) { self.encoded = encoded }
 
     package init(_ type: String, _ message: [UInt8]) {
-        var any = ProtobufWriter()
-        any.text(1, "type.googleapis.com/" + type)
-        any.bytes(2, message)
-        encoded = any.bytes
+        var any = [UInt8]()
+        any.appendField(1, ("type.googleapis.com/" + type).utf8)
+        any.appendField(2, message)
+        encoded = any
     }
 
     /// What Temporal's server sends with every status of this code.
@@ -28,17 +28,18 @@ package struct StatusDetails {
     }
 
     package static func namespaceNotFound(_ name: String) -> Self {
-        var failure = ProtobufWriter()
-        failure.text(1, name)
-        return Self("temporal.api.errordetails.v1.NamespaceNotFoundFailure", failure.bytes)
+        var failure = [UInt8]()
+        failure.appendField(1, name.utf8)
+        return Self("temporal.api.errordetails.v1.NamespaceNotFoundFailure", failure)
     }
 
     func status(_ status: GRPCStatus) -> [UInt8] {
-        var writer = ProtobufWriter()
-        writer.number(1, UInt64(status.code.rawValue))
-        writer.text(2, String(decoding: status.message.utf8.prefix(GRPCStatus.messageByteCountMax), as: UTF8.self))
-        writer.bytes(3, encoded)
-        return writer.bytes
+        var output = [UInt8]()
+        output.appendField(1, varint: UInt64(status.code.rawValue))
+        output.appendField(
+            2, String(decoding: status.message.utf8.prefix(GRPCStatus.messageByteCountMax), as: UTF8.self).utf8)
+        output.appendField(3, encoded)
+        return output
     }
 }
 

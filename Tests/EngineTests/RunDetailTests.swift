@@ -151,12 +151,12 @@ final class RunDetailTests: XCTestCase {
 
     func test_aRunCountsTheExternalPayloadsOfItsHistory() {
         func list(_ size: Int64) -> [UInt8] {
-            var (reference, payload, list) = (ProtobufWriter(), ProtobufWriter(), ProtobufWriter())
-            reference.number(1, UInt64(bitPattern: size))
-            payload.bytes(2, reference.bytes)
-            payload.bytes(3, reference.bytes)
-            list.bytes(1, payload.bytes)
-            return list.bytes
+            var (reference, payload, list) = ([UInt8](), [UInt8](), [UInt8]())
+            reference.appendField(1, varint: UInt64(bitPattern: size))
+            payload.appendField(2, reference)
+            payload.appendField(3, reference)
+            list.appendField(1, payload)
+            return list
         }
         var counts: [Int64] { [bench.run.state.externalPayloadCount, bench.run.state.externalPayloadByteCount] }
         let execution = Temporal.WorkflowExecution(workflowID: "w")

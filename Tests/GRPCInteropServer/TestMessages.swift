@@ -94,18 +94,18 @@ struct StreamingOutputCallRequest {
 
 /// `SimpleResponse` and `StreamingOutputCallResponse`: a payload of zeros.
 func response(byteCount: Int, serverID: String? = nil) -> [UInt8] {
-    var payload = ProtobufWriter()
-    if byteCount > 0 { payload.bytes(2, [UInt8](repeating: 0, count: byteCount)) }
-    var message = ProtobufWriter()
-    message.bytes(1, payload.bytes)
-    if let serverID { message.text(4, serverID) }
-    return message.bytes
+    var payload = [UInt8]()
+    if byteCount > 0 { payload.appendField(2, [UInt8](repeating: 0, count: byteCount)) }
+    var message = [UInt8]()
+    message.appendField(1, payload)
+    if let serverID { message.appendField(4, serverID.utf8) }
+    return message
 }
 
 func streamingInputCallResponse(byteCount: Int) -> [UInt8] {
-    var message = ProtobufWriter()
-    message.number(1, UInt64(byteCount))
-    return message.bytes
+    var message = [UInt8]()
+    message.appendField(1, varint: UInt64(byteCount))
+    return message
 }
 
 private func forEachField(

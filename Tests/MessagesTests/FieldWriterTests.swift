@@ -56,8 +56,8 @@ final class FieldWriterTests: XCTestCase {
 
     func test_varintsOfEveryLengthAreWritten() throws {
         for value in (0..<64).flatMap({ [UInt64(1) << $0, (UInt64(1) << $0) - 1] }) + [.max] {
-            var plain = ProtobufWriter()
-            plain.number(300, value)
+            var plain = ByteWriter()
+            if value != 0 { for number in [300 << 3, value] { plain.append(varint: number) } }
             XCTAssertEqual(FieldWriter.encode { $0.number(300, value) }, plain.bytes)
         }
     }

@@ -97,9 +97,9 @@ final class TemporalCallTests: XCTestCase {
         let namespaceID = try XCTUnwrap(
             try node.ask(Temporal.DescribeNamespaceRequest(namespace: "default")).namespaceInfo?.id)
         for (runID, status) in [(other, "notFound"), (runID, "invalidArgument")] {
-            var token = ProtobufWriter()
-            for (number, text) in zip(UInt64(1)..., [namespaceID, "w", runID]) { token.text(number, text) }
-            let request = Temporal.RespondActivityTaskCompletedRequest(taskToken: token.bytes, namespace: "shop")
+            var token = [UInt8]()
+            for (number, text) in zip(UInt64(1)..., [namespaceID, "w", runID]) { token.appendField(number, text.utf8) }
+            let request = Temporal.RespondActivityTaskCompletedRequest(taskToken: token, namespace: "shop")
             XCTAssertEqual(end(of: node.send(request)), "\(status) after 0 s")
         }
     }

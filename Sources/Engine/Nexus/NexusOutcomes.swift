@@ -82,9 +82,9 @@ extension NexusOutcome {
             self.init(kind: .completed, content: Self.firstPayload(of: end.result))
         case .workflowExecutionFailedEventAttributes(let end): self.init(kind: .failed, content: end.failure)
         case .workflowExecutionCanceledEventAttributes(let end):
-            var info = ProtobufWriter()
-            if !end.details.isEmpty { info.bytes(1, end.details) }
-            self.init(kind: .canceled, content: failure("operation canceled", .canceledFailureInfo(info.bytes)))
+            var info = [UInt8]()
+            if !end.details.isEmpty { info.appendField(1, end.details) }
+            self.init(kind: .canceled, content: failure("operation canceled", .canceledFailureInfo(info)))
         case .workflowExecutionTimedOutEventAttributes:
             self.init(
                 kind: .failed, content: failure("operation exceeded internal timeout", .timeoutFailureInfo(.init())))

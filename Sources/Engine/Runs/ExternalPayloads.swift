@@ -74,7 +74,8 @@ extension Execution {
     private func count(_ bytes: UnsafeRawBufferPointer, _ holder: PayloadHolder, depth: Int) {
         guard holder != .reference else { return count(reference: Array(bytes)) }
         guard depth < PayloadHolder.depthMax else { return }
-        bytes.forEachProtobufField { field, content in
+        var offset = 0
+        while let (field, content) = bytes.nextProtobufField(at: &offset) {
             if let inner = holder.holder(in: field) { count(content, inner, depth: depth + 1) }
         }
     }
@@ -114,29 +115,5 @@ private enum PayloadHolder {
         case (.failure, 7), (.failure, 10): .otherFailure
         default: nil
         }
-    }
-}
-
-extension UnsafeRawBufferPointer {
-    /// Visits the fields that have a length. It stops at a field of fixed size, which no holder of payloads has.
-    @inline(__always)
-    fileprivate func forEachProtobufField(_ body: (UInt64, Self) -> Void) {
-        var place = 0
-        while let key = varint(at: &place), let value = varint(at: &place) {
-            if key & 7 == 0 { continue }
-            guard key & 7 == 2, value <= UInt64(count - place) else { return }
-            body(key >> 3, Self(rebasing: self[place..<(place + Int(value))]))
-            place += Int(value)
-        }
-    }
-
-    private func varint(at place: inout Int) -> UInt64? {
-        var (value, shift): (UInt64, UInt64) = (0, 0)
-        while place < count, shift < 64 {
-            value |= UInt64(self[place] & 0x7F) &<< shift
-            (place, shift) = (place + 1, shift + 7)
-            if self[place - 1] < 0x80 { return value }
-        }
-        return nil
     }
 }

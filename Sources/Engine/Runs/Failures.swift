@@ -18,20 +18,20 @@ extension Temporal.Failure {
     private static func replacingNUL(
         in bytes: ArraySlice<UInt8>, texts: Set<UInt64>, nested: [UInt64: Set<UInt64>] = [:]
     ) -> [UInt8] {
-        var (fields, writer) = (ProtobufFields(bytes), ProtobufWriter())
+        var (fields, output) = (ProtobufFields(bytes), [UInt8]())
         while let (field, value) = try? fields.next() {
             switch value {
-            case .number(let number): writer.number(field, number)
+            case .number(let number): if number != 0 { output.appendField(field, varint: number) }
             case .bytes(let text) where texts.contains(field):
-                writer.bytes(
+                output.appendField(
                     field,
                     Array(text.split(separator: 0, omittingEmptySubsequences: false).joined(separator: "\u{FFFD}".utf8))
                 )
             case .bytes(let content):
-                writer.bytes(field, nested[field].map { replacingNUL(in: content, texts: $0)[...] } ?? content)
+                output.appendField(field, nested[field].map { replacingNUL(in: content, texts: $0)[...] } ?? content)
             }
         }
-        return writer.bytes
+        return output
     }
 
     /// No retry could end otherwise.

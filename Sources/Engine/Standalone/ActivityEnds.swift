@@ -86,21 +86,19 @@ extension Execution {
     /// Of an activity without a workflow. Nil: it has not ended. Precondition: the last event is in memory.
     package var activityOutcome: Temporal.ActivityExecutionOutcome? {
         guard !isRunning else { return nil }
-        var info = ProtobufWriter()
+        var info = [UInt8]()
         switch history.event(history.count)?.attributes {
         case .workflowExecutionCompletedEventAttributes(let end): return .init(value: .result(end.result))
         case .workflowExecutionFailedEventAttributes(let end):
             return .init(value: .failure(end.failure), retryState: end.retryState)
         case .workflowExecutionCanceledEventAttributes(let end):
-            // The fields of temporal.api.failure.v1.CanceledFailureInfo.
-            if !end.details.isEmpty { info.bytes(1, end.details) }
-            info.text(2, standaloneActivity.cancellation?.identity ?? "")
-            let failure = Temporal.Failure(message: "Activity canceled", failureInfo: .canceledFailureInfo(info.bytes))
+            if !end.details.isEmpty { info.appendField(1, end.details) }
+            info.appendField(2, (standaloneActivity.cancellation?.identity ?? "").utf8)
+            let failure = Temporal.Failure(message: "Activity canceled", failureInfo: .canceledFailureInfo(info))
             return .init(value: .failure(failure.encoded()))
         case .workflowExecutionTerminatedEventAttributes(let end):
-            // The field of temporal.api.failure.v1.TerminatedFailureInfo.
-            info.text(1, end.identity)
-            let failure = Temporal.Failure(message: end.reason, failureInfo: .terminatedFailureInfo(info.bytes))
+            info.appendField(1, end.identity.utf8)
+            let failure = Temporal.Failure(message: end.reason, failureInfo: .terminatedFailureInfo(info))
             return .init(value: .failure(failure.encoded()))
         default: return nil
         }

@@ -115,10 +115,9 @@ extension Execution {
     /// Its handler does not hear of it.
     fileprivate func terminateOperation(reason: String, identity: String, _ change: borrowing Change) {
         guard let operation = state.operations.first else { return }
-        // The field of temporal.api.failure.v1.TerminatedFailureInfo.
-        var info = ProtobufWriter()
-        info.text(1, identity)
-        let failure = Temporal.Failure(message: reason, failureInfo: .terminatedFailureInfo(info.bytes))
+        var info = [UInt8]()
+        info.appendField(1, identity.utf8)
+        let failure = Temporal.Failure(message: reason, failureInfo: .terminatedFailureInfo(info))
         end(operation, as: .terminated, with: failure.encoded(), change)
     }
 

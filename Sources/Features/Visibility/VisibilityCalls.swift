@@ -54,14 +54,14 @@ struct VisibilityCalls {
                 .invalidArgument, "next_page_token is not from a list of this cluster: begin again without a token")
         }
         search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
-            var (page, count) = (ProtobufWriter(), 0)
+            var (page, count) = ([UInt8](), 0)
             let next = try search.list(.all(condition.conjuncts + others), after: position, expectedCount: limit) {
                 run, _ in
-                page.bytes(1, row(run))
+                page.appendField(1, row(run))
                 count += 1
-                return count < limit && page.bytes.count <= Self.pageByteCount
+                return count < limit && page.count <= Self.pageByteCount
             }
-            return page.bytes + Temporal.ListWorkflowExecutionsResponse(nextPageToken: next?.encoded() ?? []).encoded()
+            return page + Temporal.ListWorkflowExecutionsResponse(nextPageToken: next?.encoded() ?? []).encoded()
         }
     }
 

@@ -70,14 +70,8 @@ package struct NexusContent {
     }
 
     static func payload(_ metadata: [(String, String)], data: [UInt8]) -> [UInt8] {
-        var output = WireOutput()
-        for (name, value) in metadata {
-            let start = output.bytes.count
-            output.text(1, name)
-            output.text(2, value)
-            output.wrap(from: start, as: 1)
-        }
-        if !data.isEmpty { output.bytes(2, data[...]) }
-        return output.bytes
+        var output = [UInt8]()
+        ShorthandPayload(metadata, data: data).write(to: &output)
+        return output
     }
 }

@@ -8,12 +8,6 @@ package struct NexusFailureJSON {
     private static let temporalType = "temporal.api.failure.v1.Failure"
     private static let handlerType = "nexus.HandlerError"
 
-    /// The numbers of `temporal.api.failure.v1.Failure`.
-    private enum Field {
-        static let (message, stackTrace, cause): (UInt64, UInt64, UInt64) = (1, 3, 4)
-        static let (application, canceled, handler): (UInt64, UInt64, UInt64) = (5, 7, 14)
-    }
-
     package var message = ""
     private var stackTrace = ""
     private var metadata: [(name: String, value: String)] = []
@@ -118,7 +112,7 @@ package struct NexusFailureJSON {
 
     private init(temporal failure: ArraySlice<UInt8>, causeCount: Int) {
         let fields = NumberedFields(failure)
-        if let info = fields.parts(Field.handler).last {
+        if let info = fields.parts(FailureField.nexusHandlerFailureInfo).last {
             let behavior = info.number(2) ?? 0
             self.init(handlerError: info.text(1), "", isRetryable: behavior == 0 ? nil : behavior == 1)
         } else {
@@ -127,9 +121,9 @@ package struct NexusFailureJSON {
                 (metadata, details) = ([("type", Self.temporalType)], found)
             }
         }
-        (message, stackTrace) = (fields.text(Field.message), fields.text(Field.stackTrace))
-        if fields.has(Field.cause), causeCount > 0 {
-            causes = [Self(temporal: fields.bytes(Field.cause), causeCount: causeCount - 1)]
+        (message, stackTrace) = (fields.text(FailureField.message), fields.text(FailureField.stackTrace))
+        if fields.has(FailureField.cause), causeCount > 0 {
+            causes = [Self(temporal: fields.bytes(FailureField.cause), causeCount: causeCount - 1)]
         }
     }
 
@@ -138,14 +132,7 @@ package struct NexusFailureJSON {
         var (reader, writer) = (JSONReader(json[...]), JSONWriter())
         try reader.beginObject()
         writer.beginObject()
-        while let name = try reader.nextName() {
-            if name == "message" || name == "stackTrace" {
-                try reader.skipValue()
-            } else {
-                writer.name(name)
-                try reader.copyValue(to: &writer)
-            }
-        }
+        try reader.copyMembers(to: &writer, without: ["message", "stackTrace"])
         writer.endObject()
         return writer.bytes
     }
@@ -157,26 +144,30 @@ package struct NexusFailureJSON {
         if metadata("unwrap-error") == "true", let cause = causes.first {
             return cause.temporal(isCanceled: isCanceled)
         }
-        var output = WireOutput()
+        var output = [UInt8]()
         let own = metadata("type") == Self.temporalType ? try? Self.failure(details) : nil
         let fields = NumberedFields(own?[...] ?? [])
-        if isCanceled, own != nil, !fields.has(Field.canceled) {
-            output.text(Field.message, Self.plain(message))
-            output.bytes(Field.cause, temporal()[...])
-            output.bytes(Field.canceled, [])
-            return output.bytes
+        if isCanceled, own != nil, !fields.has(FailureField.canceledFailureInfo) {
+            output.appendField(FailureField.message, Self.plain(message).utf8)
+            output.appendField(FailureField.cause, temporal())
+            output.appendField(FailureField.canceledFailureInfo, [])
+            return output
         }
-        if !fields.has(Field.message) { output.text(Field.message, Self.plain(message)) }
-        if !fields.has(Field.stackTrace), !stackTrace.isEmpty { output.text(Field.stackTrace, Self.plain(stackTrace)) }
-        if !fields.has(Field.cause), let cause = causes.first { output.bytes(Field.cause, cause.temporal()[...]) }
+        if !fields.has(FailureField.message) { output.appendField(FailureField.message, Self.plain(message).utf8) }
+        if !fields.has(FailureField.stackTrace), !stackTrace.isEmpty {
+            output.appendField(FailureField.stackTrace, Self.plain(stackTrace).utf8)
+        }
+        if !fields.has(FailureField.cause), let cause = causes.first {
+            output.appendField(FailureField.cause, cause.temporal())
+        }
         if let own {
-            output.append(own[...])
+            output += own
         } else if isCanceled {
-            output.bytes(Field.canceled, [])
+            output.appendField(FailureField.canceledFailureInfo, [])
         } else {
             writeKind(to: &output)
         }
-        return output.bytes
+        return output
     }
 
     /// The failure of a response that is a handler error of this type.
@@ -199,24 +190,24 @@ package struct NexusFailureJSON {
         return nil
     }
 
-    private func writeKind(to output: inout WireOutput) {
-        let start = output.bytes.count
+    private func writeKind(to output: inout [UInt8]) {
+        let start = output.count
         if isHandlerError {
-            output.text(1, Self.plain(FlatJSON.text("type", in: details) ?? "INTERNAL"))
-            if let retryableOverride { output.number(2, retryableOverride ? 1 : 2) }
-            return output.wrap(from: start, as: Field.handler)
+            output.appendField(1, Self.plain(FlatJSON.text("type", in: details) ?? "INTERNAL").utf8)
+            if let retryableOverride { output.appendField(2, varint: retryableOverride ? 1 : 2) }
+            return output.wrap(from: start, as: FailureField.nexusHandlerFailureInfo)
         }
         guard !metadata.isEmpty || !details.isEmpty else { return }
         let isOperationError = metadata("type") == "nexus.OperationError"
         if !isOperationError {
             var rest = Self()
             (rest.metadata, rest.details) = (metadata, details)
-            output.bytes(1, NexusContent.payload([("encoding", "json/plain")], data: rest.json)[...])
+            output.appendField(1, NexusContent.payload([("encoding", "json/plain")], data: rest.json))
             output.wrap(from: start, as: 3)
         }
-        output.text(1, isOperationError ? "OperationError" : "NexusFailure")
-        output.number(2, 1)
-        output.wrap(from: start, as: Field.application)
+        output.appendField(1, (isOperationError ? "OperationError" : "NexusFailure").utf8)
+        output.appendField(2, varint: 1)
+        output.wrap(from: start, as: FailureField.applicationFailureInfo)
     }
 
     private static func failure(_ json: [UInt8]) throws(JSONFailure) -> [UInt8] {

@@ -83,14 +83,14 @@ package final class TokenProbe {
             for place in stride(from: 1, to: bytes.count, by: 2) {
                 values[UInt64(bytes[place - 1] & 7)] = .number(edge(bytes[place]))
             }
-            var writer = ProtobufWriter()
+            var output = [UInt8]()
             for (number, value) in values.ordered(by: { $0.key < $1.key }) {
                 switch value {
-                case .number(let value): writer.number(number, value)
-                case .bytes(let value): writer.bytes(number, value)
+                case .number(let value): if value != 0 { output.appendField(number, varint: value) }
+                case .bytes(let value): output.appendField(number, value)
                 }
             }
-            return writer.bytes
+            return output
         }
     }
 }

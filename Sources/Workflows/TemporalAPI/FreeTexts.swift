@@ -25,10 +25,8 @@ extension RequestCheck {
             guard number < type.field_count, case .bytes(let content) = value,
                 let replaced = replacingNUL(in: content, type.fields[Int(number)], level: level)
             else { continue }
-            var field = ProtobufWriter()
-            field.bytes(number, replaced)
             result += message[copiedEnd..<start]
-            result += field.bytes
+            result.appendField(number, replaced)
             copiedEnd = end
         }
         return result.isEmpty ? nil : result + message[copiedEnd...]

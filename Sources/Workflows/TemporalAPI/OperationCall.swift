@@ -62,9 +62,9 @@ final class OperationCall: WrappingCall {
         var (fields, expected): (_, [Operation]) = (ProtobufFields(request[...]), [.update(), .start])
         while let (number, value) = try? fields.next() {
             guard number == 2, case .bytes(let bytes) = value, let operation = expected.popLast() else { continue }
-            var alone = ProtobufWriter()
-            alone.bytes(number, bytes)
-            if (try? Temporal.ExecuteMultiOperationRequest(decoding: alone.bytes)) == nil {
+            var alone = [UInt8]()
+            alone.appendField(number, bytes)
+            if (try? Temporal.ExecuteMultiOperationRequest(decoding: alone)) == nil {
                 return operation
             }
         }

@@ -180,8 +180,8 @@ struct JSONToMessage {
         guard try reader.kind() == .string, let time = parse(try reader.string()) else {
             throw JSONFailure("expected \(wanted)")
         }
-        if time.seconds != 0 { output.appendField(1, varint: UInt64(truncatingIfNeeded: time.seconds)) }
-        if time.nanos != 0 { output.appendField(2, varint: UInt64(truncatingIfNeeded: time.nanos)) }
+        if time.seconds != 0 { output.appendField(TimeField.seconds, varint: UInt64(truncatingIfNeeded: time.seconds)) }
+        if time.nanos != 0 { output.appendField(TimeField.nanos, varint: UInt64(truncatingIfNeeded: time.nanos)) }
     }
 
     private mutating func fieldMask() throws(JSONFailure) {
@@ -189,7 +189,7 @@ struct JSONToMessage {
         guard text.utf8.count <= Self.fieldMaskByteCountMax,
             text.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "." || $0 == ",") })
         else { throw JSONFailure(#"expected names of fields, such as "priority,retryPolicy.maximumAttempts""#) }
-        for path in text.split(separator: ",") { output.appendField(1, snakeCase(String(path)).utf8) }
+        for path in text.split(separator: ",") { output.appendField(MaskField.paths, snakeCase(String(path)).utf8) }
     }
 
     private mutating func any() throws(JSONFailure) {
@@ -202,7 +202,7 @@ struct JSONToMessage {
         guard anyDepth < Self.anyDepthMax else { throw JSONFailure("Any is nested more than \(anyDepth) levels deep") }
         anyDepth += 1
         defer { anyDepth -= 1 }
-        output.appendField(1, url.utf8)
+        output.appendField(AnyField.typeURL, url.utf8)
         let start = output.count
         if type.isWellKnown {
             try reader.beginObject()
@@ -215,7 +215,7 @@ struct JSONToMessage {
         } else {
             try members(type, isInAny: true)
         }
-        output.wrap(from: start, as: 2)
+        output.wrap(from: start, as: AnyField.value)
     }
 }
 

@@ -31,7 +31,9 @@ struct MessageToJSON {
         case .timestamp: return try time(bytes, ScalarTexts.text(timestamp:))
         case .duration: return try time(bytes, ScalarTexts.text(duration:))
         case .fieldMask:
-            let paths = NumberedFields(bytes).all(1).map { lowerCamel(String(decoding: $0, as: UTF8.self)) }
+            let paths = NumberedFields(bytes).all(MaskField.paths).map {
+                lowerCamel(String(decoding: $0, as: UTF8.self))
+            }
             return writer.string(paths.joined(separator: ","))
         case .wrapper: return try single(try occurrences(in: bytes, type)[...], type.fields[0])
         case .any: return try any(bytes)
@@ -49,7 +51,7 @@ struct MessageToJSON {
 
     /// False, and nothing is written, unless all of the payloads have a shorthand.
     private mutating func list(_ bytes: ArraySlice<UInt8>, _ type: MessageType) throws(JSONFailure) -> Bool {
-        let all = NumberedFields(bytes).all(1)
+        let all = NumberedFields(bytes).all(PayloadsField.payloads)
         let payloads = all.compactMap { ShorthandPayload(decoding: $0) }
         guard payloads.count == all.count else { return false }
         writer.beginArray()
@@ -217,7 +219,10 @@ struct MessageToJSON {
     private mutating func time(_ bytes: ArraySlice<UInt8>, _ format: (ScalarTexts.Time) -> String?) throws(JSONFailure)
     {
         let fields = NumberedFields(bytes)
-        let time = (Int64(truncatingIfNeeded: fields.number(1) ?? 0), Int32(truncatingIfNeeded: fields.number(2) ?? 0))
+        let time = (
+            Int64(truncatingIfNeeded: fields.number(TimeField.seconds) ?? 0),
+            Int32(truncatingIfNeeded: fields.number(TimeField.nanos) ?? 0)
+        )
         guard let text = format(time) else { throw JSONFailure("it is outside the range of protobuf's times") }
         writer.string(text)
     }
@@ -225,7 +230,7 @@ struct MessageToJSON {
     /// The value of a type that the schema does not have stays in base64.
     mutating func any(_ bytes: ArraySlice<UInt8>) throws(JSONFailure) {
         let fields = NumberedFields(bytes)
-        let (url, content) = (fields.text(1), fields.bytes(2))
+        let (url, content) = (fields.text(AnyField.typeURL), fields.bytes(AnyField.value))
         writer.beginObject()
         defer { writer.endObject() }
         guard !url.isEmpty || !content.isEmpty else { return }

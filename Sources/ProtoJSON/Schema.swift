@@ -15,40 +15,46 @@ package final class Schema: @unchecked Sendable {
         var packages: Set<String> = []
         var services: [(package: String, NumberedFields)] = []
         for set in descriptorSets {
-            let files = NumberedFields(set[...]).parts(1).filter { !packages.contains($0.text(2)) }
+            let files = NumberedFields(set[...]).parts(FileSetField.file).filter {
+                !packages.contains($0.text(FileField.package))
+            }
             for file in files {
-                let package = file.text(2)
+                let package = file.text(FileField.package)
                 packages.insert(package)
-                add(messages: file.parts(4), enums: file.parts(5), in: package)
-                services += file.parts(6).map { (package, $0) }
+                add(messages: file.parts(FileField.messageType), enums: file.parts(FileField.enumType), in: package)
+                services += file.parts(FileField.service).map { (package, $0) }
             }
         }
         for field in messages.values.flatMap(\.fields) {
             (field.message, field.enumeration) = (messages[field.typeName], enums[field.typeName])
         }
         for (package, service) in services {
-            methods += service.parts(2).map { method in
+            methods += service.parts(ServiceField.method).map { method in
                 MethodType(
-                    path: "/\(package).\(service.text(1))/\(method.text(1))", request: messages[method.typeName(2)],
-                    answer: messages[method.typeName(3)], rules: method.parts(4).flatMap(Self.rules))
+                    path: "/\(package).\(service.text(ServiceField.name))/\(method.text(MethodField.name))",
+                    request: messages[method.typeName(MethodField.inputType)],
+                    answer: messages[method.typeName(MethodField.outputType)],
+                    rules: method.parts(MethodField.options).flatMap(Self.rules))
             }
         }
     }
 
     private func add(messages: [NumberedFields], enums: [NumberedFields], in scope: String) {
         for message in messages {
-            let name = "\(scope).\(message.text(1))"
+            let name = "\(scope).\(message.text(MessageField.name))"
             self.messages[name] = MessageType(name, message)
-            add(messages: message.parts(3), enums: message.parts(4), in: name)
+            add(messages: message.parts(MessageField.nestedType), enums: message.parts(MessageField.enumType), in: name)
         }
-        for one in enums { self.enums["\(scope).\(one.text(1))"] = EnumType(one) }
+        for one in enums { self.enums["\(scope).\(one.text(EnumField.name))"] = EnumType(one) }
     }
 
     /// The option `google.api.http`, with its additional bindings (google/api/http.proto).
     private static func rules(in options: NumberedFields) -> [HTTPRule] {
+        // No package that `make proto` uses has the descriptor of that file.
+        let (option, body, bindings): (UInt64, UInt64, UInt64) = (72_295_728, 7, 11)
         let verbs: [(UInt64, String)] = [(2, "GET"), (3, "PUT"), (4, "POST"), (5, "DELETE"), (6, "PATCH")]
-        return options.parts(72_295_728).flatMap { [$0] + $0.parts(11) }.flatMap { rule in
-            verbs.filter { rule.has($0.0) }.map { HTTPRule(verb: $1, template: rule.text($0), hasBody: rule.has(7)) }
+        return options.parts(option).flatMap { [$0] + $0.parts(bindings) }.flatMap { rule in
+            verbs.filter { rule.has($0.0) }.map { HTTPRule(verb: $1, template: rule.text($0), hasBody: rule.has(body)) }
         }
     }
 }
@@ -83,7 +89,7 @@ package final class MessageType: @unchecked Sendable {
 
     fileprivate init(_ name: String, _ descriptor: NumberedFields) {
         self.name = name
-        let fields = descriptor.parts(2).map(FieldType.init).ordered { $0.number < $1.number }
+        let fields = descriptor.parts(MessageField.field).map(FieldType.init).ordered { $0.number < $1.number }
         self.fields = fields
         byName = Dictionary(fields.flatMap { [($0.name, $0), ($0.jsonName, $0)] }) { first, _ in first }
         numbers = fields.map(\.number)
@@ -96,7 +102,9 @@ package final class MessageType: @unchecked Sendable {
             case "temporal.api.common.v1.Payload": .payload
             case "temporal.api.common.v1.Payloads": .payloads
             case _ where name.hasPrefix("google.protobuf.") && fields.map(\.name) == ["value"]: .wrapper
-            default: descriptor.parts(7).contains { $0.number(7) == 1 } ? .mapEntry : .plain
+            default:
+                descriptor.parts(MessageField.options).contains { $0.number(MessageOptionsField.mapEntry) == 1 }
+                    ? .mapEntry : .plain
             }
     }
 
@@ -142,14 +150,14 @@ final class FieldType {
     fileprivate(set) var enumeration: EnumType?
 
     fileprivate init(_ descriptor: NumberedFields) {
-        name = descriptor.text(1)
-        jsonName = descriptor.has(10) ? descriptor.text(10) : lowerCamel(name)
+        name = descriptor.text(MemberField.name)
+        jsonName = descriptor.has(MemberField.jsonName) ? descriptor.text(MemberField.jsonName) : lowerCamel(name)
         jsonNameBytes = Array(jsonName.utf8)
-        number = descriptor.number(3) ?? 0
-        isRepeated = descriptor.number(4) == 3
-        kind = descriptor.number(5).flatMap(Kind.init) ?? .group
-        typeName = descriptor.typeName(6)
-        oneof = descriptor.number(9)
+        number = descriptor.number(MemberField.number) ?? 0
+        isRepeated = descriptor.number(MemberField.label) == 3
+        kind = descriptor.number(MemberField.type).flatMap(Kind.init) ?? .group
+        typeName = descriptor.typeName(MemberField.typeName)
+        oneof = descriptor.number(MemberField.oneofIndex)
     }
 
     /// The key and the value, if it is a map.
@@ -165,11 +173,11 @@ final class EnumType {
     private var numbers: [String: Int32] = [:]
 
     fileprivate init(_ descriptor: NumberedFields) {
-        name = descriptor.text(1)
-        for value in descriptor.parts(2) {
-            let number = Int32(truncatingIfNeeded: value.number(2) ?? 0)
-            numbers[value.text(1)] = number
-            if names[number] == nil { names[number] = Array(value.text(1).utf8) }
+        name = descriptor.text(EnumField.name)
+        for value in descriptor.parts(EnumField.value) {
+            let number = Int32(truncatingIfNeeded: value.number(EnumValueField.number) ?? 0)
+            numbers[value.text(EnumValueField.name)] = number
+            if names[number] == nil { names[number] = Array(value.text(EnumValueField.name).utf8) }
         }
     }
 

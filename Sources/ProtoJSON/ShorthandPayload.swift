@@ -78,11 +78,11 @@ struct ShorthandPayload {
     func write(to output: inout [UInt8]) {
         for (name, value) in metadata {
             let start = output.count
-            output.appendField(1, name.utf8)
-            output.appendField(2, value)
-            output.wrap(from: start, as: 1)
+            output.appendField(MapEntryField.key, name.utf8)
+            output.appendField(MapEntryField.value, value)
+            output.wrap(from: start, as: PayloadField.metadata)
         }
-        if !data.isEmpty { output.appendField(2, data) }
+        if !data.isEmpty { output.appendField(PayloadField.data, data) }
     }
 
     // MARK: To JSON
@@ -90,9 +90,11 @@ struct ShorthandPayload {
     /// Nil unless the payload's value says all about it, and would be read as the same payload.
     init?(decoding bytes: ArraySlice<UInt8>) {
         let fields = NumberedFields(bytes)
-        metadata = fields.parts(1).map { ($0.text(1), $0.bytes(2)) }
-        data = fields.bytes(2)
-        guard !fields.has(3) else { return nil }
+        metadata = fields.parts(PayloadField.metadata).map {
+            ($0.text(MapEntryField.key), $0.bytes(MapEntryField.value))
+        }
+        data = fields.bytes(PayloadField.data)
+        guard !fields.has(PayloadField.externalPayloads) else { return nil }
         if isNull { return }
         var reader = JSONReader(data)
         switch text("encoding") {

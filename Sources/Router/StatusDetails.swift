@@ -10,8 +10,8 @@ package struct StatusDetails {
 
     package init(_ type: String, _ message: [UInt8]) {
         var any = [UInt8]()
-        any.appendField(1, ("type.googleapis.com/" + type).utf8)
-        any.appendField(2, message)
+        any.appendField(AnyField.typeURL, ("type.googleapis.com/" + type).utf8)
+        any.appendField(AnyField.value, message)
         encoded = any
     }
 
@@ -20,25 +20,31 @@ package struct StatusDetails {
         switch status.code {
         case .notFound: Self("temporal.api.errordetails.v1.NotFoundFailure", [])
         // A message that is too large is refused by its gRPC library, which knows no details.
-        // The fields of the failure are the cause SYSTEM_OVERLOADED and the scope SYSTEM.
         case .resourceExhausted where !status.message.hasPrefix("grpc: "):
-            Self("temporal.api.errordetails.v1.ResourceExhaustedFailure", [0x08, 3, 0x10, 2])
+            Self("temporal.api.errordetails.v1.ResourceExhaustedFailure", overload)
         default: nil
         }
     }
 
+    /// This failure has the scope SYSTEM and the cause SYSTEM_OVERLOADED.
+    private static let overload = FieldWriter.encode {
+        $0.varint(ExhaustedField.scope, 2)
+        $0.varint(ExhaustedField.cause, 3)
+    }
+
     package static func namespaceNotFound(_ name: String) -> Self {
         var failure = [UInt8]()
-        failure.appendField(1, name.utf8)
+        failure.appendField(NamespaceNotFoundField.namespace, name.utf8)
         return Self("temporal.api.errordetails.v1.NamespaceNotFoundFailure", failure)
     }
 
     func status(_ status: GRPCStatus) -> [UInt8] {
         var output = [UInt8]()
-        output.appendField(1, varint: UInt64(status.code.rawValue))
+        output.appendField(StatusField.code, varint: UInt64(status.code.rawValue))
         output.appendField(
-            2, String(decoding: status.message.utf8.prefix(GRPCStatus.messageByteCountMax), as: UTF8.self).utf8)
-        output.appendField(3, encoded)
+            StatusField.message,
+            String(decoding: status.message.utf8.prefix(GRPCStatus.messageByteCountMax), as: UTF8.self).utf8)
+        output.appendField(StatusField.details, encoded)
         return output
     }
 }

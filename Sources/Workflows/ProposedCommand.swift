@@ -55,10 +55,10 @@ extension Group {
         let proposal = ProposedCommand(.execution(command, offers: offers, namespace: namespace))
         // `Command.execution`, in one pass over the payloads.
         let payload = FieldWriter.encode { writer in
-            writer.field(12) { input in
-                if !namespace.isEmpty { input.text(3, namespace) }
-                for offer in offers.reversed() { input.field(2) { offer.write(to: &$0) } }
-                input.field(1) { command.write(to: &$0) }
+            writer.field(CommandField.execution) { input in
+                if !namespace.isEmpty { input.text(ExecutionInputField.namespace, namespace) }
+                for offer in offers.reversed() { input.field(ExecutionInputField.offers) { offer.write(to: &$0) } }
+                input.field(ExecutionInputField.command) { command.write(to: &$0) }
             }
         }
         let isLarge = payload.count > node.limits.node.commandByteCountMax && protocolLevel >= Version.rulesLevel

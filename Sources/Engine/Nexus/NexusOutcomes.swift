@@ -83,7 +83,7 @@ extension NexusOutcome {
         case .workflowExecutionFailedEventAttributes(let end): self.init(kind: .failed, content: end.failure)
         case .workflowExecutionCanceledEventAttributes(let end):
             var info = [UInt8]()
-            if !end.details.isEmpty { info.appendField(1, end.details) }
+            if !end.details.isEmpty { info.appendField(CanceledFailureField.details, end.details) }
             self.init(kind: .canceled, content: failure("operation canceled", .canceledFailureInfo(info)))
         case .workflowExecutionTimedOutEventAttributes:
             self.init(
@@ -95,7 +95,7 @@ extension NexusOutcome {
     /// An operation has one result, where workflows, updates and activities have a list.
     package static func firstPayload(of payloads: [UInt8]) -> [UInt8] {
         var fields = ProtobufFields(payloads[...])
-        guard case (1, .bytes(let first))?? = try? fields.next() else { return [] }
+        guard case (PayloadsField.payloads, .bytes(let first))?? = try? fields.next() else { return [] }
         return Array(first)
     }
 }

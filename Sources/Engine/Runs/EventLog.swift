@@ -115,7 +115,7 @@ public struct EventLog: Equatable, Sendable {
 
     /// As one more event of an encoded history.
     static func append(_ event: Temporal.HistoryEvent, to bytes: inout [UInt8]) {
-        FieldWriter.append(to: &bytes) { $0.field(1) { event.write(to: &$0) } }
+        FieldWriter.append(to: &bytes) { $0.field(HistoryField.events) { event.write(to: &$0) } }
     }
 
     // MARK: - Reading
@@ -163,10 +163,13 @@ public struct EventLog: Equatable, Sendable {
     /// Of the event that has scheduled an activity, without decoding its other fields. Nil: it is another event.
     func payloads(ofActivity id: Int64) -> (header: [UInt8], input: [UInt8])? {
         slice(from: id, through: id).withUnsafeBytes { history in
-            // `History.events`, then `activity_task_scheduled_event_attributes`.
-            guard let attributes = history.protobufField(1)?.protobufField(15) else { return nil }
+            let event = history.protobufField(HistoryField.events)
+            guard let attributes = event?.protobufField(EventField.activityTaskScheduledEventAttributes) else {
+                return nil
+            }
             return (
-                attributes.protobufField(5).map(Array.init) ?? [], attributes.protobufField(6).map(Array.init) ?? []
+                attributes.protobufField(ScheduledActivityField.header).map(Array.init) ?? [],
+                attributes.protobufField(ScheduledActivityField.input).map(Array.init) ?? []
             )
         }
     }

@@ -84,7 +84,7 @@ extension Execution {
         state.externalPayloadCount += 1
         var fields = ProtobufFields(reference[...])
         while let (field, value) = try? fields.next() {
-            guard field == 1, case .number(let size) = value else { continue }
+            guard field == ExternalPayloadField.sizeBytes, case .number(let size) = value else { continue }
             // The size is the caller's claim, and may be any number.
             let room = Int64.max - state.externalPayloadByteCount
             state.externalPayloadByteCount += min(max(0, Int64(bitPattern: size)), room)
@@ -95,7 +95,7 @@ extension Execution {
 /// The messages of Temporal's API that lead to `Payload.ExternalPayloadDetails`, which is `reference`.
 private enum PayloadHolder {
     case reference, payload, list, map, mapEntry, update, updateInput, outcome
-    case failure, applicationFailure, timeoutFailure, otherFailure
+    case failure, applicationFailure, timeoutFailure, canceledFailure, resetFailure
 
     /// Levels of messages within an event in which external payloads are counted.
     static let depthMax = 100
@@ -103,16 +103,24 @@ private enum PayloadHolder {
     /// Nil: the field has no payloads.
     func holder(in field: UInt64) -> Self? {
         switch (self, field) {
-        case (.payload, 3): .reference
-        case (.list, 1), (.mapEntry, 2), (.failure, 20): .payload
-        case (.updateInput, 3), (.outcome, 1), (.applicationFailure, 3), (.timeoutFailure, 2), (.otherFailure, 1): .list
-        case (.map, 1): .mapEntry
-        case (.update, 2): .updateInput
-        case (.updateInput, 1): .map
-        case (.outcome, 2), (.failure, 4): .failure
-        case (.failure, 5): .applicationFailure
-        case (.failure, 6): .timeoutFailure
-        case (.failure, 7), (.failure, 10): .otherFailure
+        case (.payload, PayloadField.externalPayloads): .reference
+        case (.list, PayloadsField.payloads), (.mapEntry, MapEntryField.value),
+            (.failure, FailureField.encodedAttributes):
+            .payload
+        case (.updateInput, UpdateInputField.args), (.outcome, OutcomeField.success),
+            (.applicationFailure, ApplicationFailureField.details):
+            .list
+        case (.timeoutFailure, TimeoutFailureField.lastHeartbeatDetails),
+            (.canceledFailure, CanceledFailureField.details), (.resetFailure, ResetFailureField.lastHeartbeatDetails):
+            .list
+        case (.map, TemporalHeaderField.fields): .mapEntry
+        case (.update, UpdateField.input): .updateInput
+        case (.updateInput, UpdateInputField.header): .map
+        case (.outcome, OutcomeField.failure), (.failure, FailureField.cause): .failure
+        case (.failure, FailureField.applicationFailureInfo): .applicationFailure
+        case (.failure, FailureField.timeoutFailureInfo): .timeoutFailure
+        case (.failure, FailureField.canceledFailureInfo): .canceledFailure
+        case (.failure, FailureField.resetWorkflowFailureInfo): .resetFailure
         default: nil
         }
     }

@@ -9,8 +9,11 @@ extension Temporal.Failure {
 
     /// Also reads a failure whose texts contain U+0000, which Swift's messages cannot carry: it becomes U+FFFD.
     init?(reading bytes: [UInt8]) {
-        // message, source and stack_trace; and the type within application_failure_info.
-        let mended = { Self.replacingNUL(in: bytes[...], texts: [1, 2, 3], nested: [5: [1]]) }
+        let mended = {
+            Self.replacingNUL(
+                in: bytes[...], texts: [FailureField.message, FailureField.source, FailureField.stackTrace],
+                nested: [FailureField.applicationFailureInfo: [ApplicationFailureField.type]])
+        }
         guard let failure = (try? Self(decoding: bytes)) ?? (try? Self(decoding: mended())) else { return nil }
         self = failure
     }

@@ -92,12 +92,12 @@ extension Execution {
         case .workflowExecutionFailedEventAttributes(let end):
             return .init(value: .failure(end.failure), retryState: end.retryState)
         case .workflowExecutionCanceledEventAttributes(let end):
-            if !end.details.isEmpty { info.appendField(1, end.details) }
-            info.appendField(2, (standaloneActivity.cancellation?.identity ?? "").utf8)
+            if !end.details.isEmpty { info.appendField(CanceledFailureField.details, end.details) }
+            info.appendField(CanceledFailureField.identity, (standaloneActivity.cancellation?.identity ?? "").utf8)
             let failure = Temporal.Failure(message: "Activity canceled", failureInfo: .canceledFailureInfo(info))
             return .init(value: .failure(failure.encoded()))
         case .workflowExecutionTerminatedEventAttributes(let end):
-            info.appendField(1, end.identity.utf8)
+            info.appendField(TerminatedFailureField.identity, end.identity.utf8)
             let failure = Temporal.Failure(message: end.reason, failureInfo: .terminatedFailureInfo(info))
             return .init(value: .failure(failure.encoded()))
         default: return nil

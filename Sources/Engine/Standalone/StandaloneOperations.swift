@@ -116,7 +116,7 @@ extension Execution {
     fileprivate func terminateOperation(reason: String, identity: String, _ change: borrowing Change) {
         guard let operation = state.operations.first else { return }
         var info = [UInt8]()
-        info.appendField(1, identity.utf8)
+        info.appendField(TerminatedFailureField.identity, identity.utf8)
         let failure = Temporal.Failure(message: reason, failureInfo: .terminatedFailureInfo(info))
         end(operation, as: .terminated, with: failure.encoded(), change)
     }

@@ -13,12 +13,12 @@ extension Payload {
     package var list: [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     fileprivate func write(to list: inout FieldWriter) {
-        list.field(1) { payload in
-            payload.field(2) { $0.write(data) }
+        list.field(PayloadsField.payloads) { payload in
+            payload.field(PayloadField.data) { $0.write(data) }
             if encoding == Self.jsonEncoding { return payload.writeJSONMetadata() }
-            payload.field(1) { entry in
-                entry.field(2) { $0.write(encoding) }
-                entry.field(1) { $0.write(literal: "encoding") }
+            payload.field(PayloadField.metadata) { entry in
+                entry.field(MapEntryField.value) { $0.write(encoding) }
+                entry.field(MapEntryField.key) { $0.write(literal: "encoding") }
             }
         }
     }
@@ -40,48 +40,47 @@ extension HistoryEvent {
     /// Adds the event that says it; of a timer, that of its start.
     func append(to history: inout [UInt8], eventID: Int64) {
         FieldWriter.append(to: &history) { history in
-            history.field(1) { event in
-                if kind == .timer { event.field(20, writeTimer) } else { event.field(25, writeMarker) }
-                event.number(5, index.rawValue)
-                let type: Temporal.EventType = kind == .timer ? .timerStarted : .markerRecorded
-                event.number(3, UInt64(type.rawValue))
-                event.field(2) { time in
-                    let stamp = Temporal.Timestamp(milliseconds: timeMilliseconds)
-                    time.number(2, UInt64(stamp.nanos))
-                    time.number(1, UInt64(bitPattern: stamp.seconds))
+            history.field(HistoryField.events) { event in
+                if kind == .timer {
+                    event.field(EventField.timerStartedEventAttributes, writeTimer)
+                } else {
+                    event.field(EventField.markerRecordedEventAttributes, writeMarker)
                 }
-                event.number(1, UInt64(eventID))
+                event.number(EventField.taskID, index.rawValue)
+                let type: Temporal.EventType = kind == .timer ? .timerStarted : .markerRecorded
+                event.number(EventField.eventType, UInt64(type.rawValue))
+                event.field(EventField.eventTime) { Temporal.Timestamp(milliseconds: timeMilliseconds).write(to: &$0) }
+                event.number(EventField.eventID, UInt64(eventID))
             }
         }
     }
 
     private func writeTimer(to timer: inout FieldWriter) {
         let duration = Temporal.Duration(milliseconds: max(0, fireAtMilliseconds - timeMilliseconds))
-        timer.field(2) { time in
-            time.number(2, UInt64(duration.nanos))
-            time.number(1, UInt64(duration.seconds))
-        }
-        timer.field(1) { $0.write(eventID) }
+        timer.field(TimerField.startToFireTimeout) { duration.write(to: &$0) }
+        timer.field(TimerField.timerID) { $0.write(eventID) }
     }
 
     private func writeMarker(to marker: inout FieldWriter) {
         if let value {
-            marker.field(2) { entry in
-                entry.field(2) { value.write(to: &$0) }
-                entry.field(1) { $0.write(literal: "result") }
+            marker.field(MarkerField.details) { entry in
+                entry.field(MapEntryField.value) { value.write(to: &$0) }
+                entry.field(MapEntryField.key) { $0.write(literal: "result") }
             }
         }
-        if !failure.isEmpty { marker.field(5) { $0.field(1) { $0.write(failure) } } }
-        marker.field(2) { entry in
-            entry.field(2) { list in
-                list.field(1) { payload in
-                    payload.field(2, writePlace)
+        if !failure.isEmpty {
+            marker.field(MarkerField.failure) { $0.field(FailureField.message) { $0.write(failure) } }
+        }
+        marker.field(MarkerField.details) { entry in
+            entry.field(MapEntryField.value) { list in
+                list.field(PayloadsField.payloads) { payload in
+                    payload.field(PayloadField.data, writePlace)
                     payload.writeJSONMetadata()
                 }
             }
-            entry.field(1) { $0.write(literal: "place") }
+            entry.field(MapEntryField.key) { $0.write(literal: "place") }
         }
-        marker.field(1) { name in
+        marker.field(MarkerField.markerName) { name in
             name.write(key)
             name.write(literal: "/")
             name.write(kind.description)
@@ -178,9 +177,9 @@ extension HistoryEvent {
 extension FieldWriter {
     /// The metadata of a payload whose encoding is `json/plain`.
     fileprivate mutating func writeJSONMetadata() {
-        field(1) { entry in
-            entry.field(2) { $0.write(literal: "json/plain") }
-            entry.field(1) { $0.write(literal: "encoding") }
+        field(PayloadField.metadata) { entry in
+            entry.field(MapEntryField.value) { $0.write(literal: "json/plain") }
+            entry.field(MapEntryField.key) { $0.write(literal: "encoding") }
         }
     }
 }

@@ -57,7 +57,7 @@ struct VisibilityCalls {
             var (page, count) = ([UInt8](), 0)
             let next = try search.list(.all(condition.conjuncts + others), after: position, expectedCount: limit) {
                 run, _ in
-                page.appendField(1, row(run))
+                page.appendField(ListField.executions, row(run))
                 count += 1
                 return count < limit && page.count <= Self.pageByteCount
             }

@@ -18,14 +18,16 @@ package struct NexusContent {
     /// A payload with more metadata than its media type can tell, such as an encrypted one, is sent whole.
     package init(payload: [UInt8]) {
         let fields = NumberedFields(payload[...])
-        let metadata = fields.parts(1)
-        let text = { (name: String) in metadata.last { $0.text(1) == name }?.text(2) ?? "" }
+        let metadata = fields.parts(PayloadField.metadata)
+        let text = { (name: String) in
+            metadata.last { $0.text(MapEntryField.key) == name }?.text(MapEntryField.value) ?? ""
+        }
         let (message, other) = (text("messageType"), text("type"))
         let isPlain = { (text: String) in !text.isEmpty && text.utf8.allSatisfy { $0 >= 0x20 && $0 < 0x7F } }
         let hasName = isPlain(message) && !message.contains { "\"\\; ".contains($0) }
         let type: String? =
             switch (text("encoding"), metadata.count) {
-            case ("", 0), ("binary/null", 1): fields.bytes(2).isEmpty ? "" : nil
+            case ("", 0), ("binary/null", 1): fields.bytes(PayloadField.data).isEmpty ? "" : nil
             case ("json/plain", 1): "application/json"
             case ("binary/plain", 1): "application/octet-stream"
             case ("json/protobuf", 2) where hasName: "application/json; format=protobuf; message-type=\"\(message)\""
@@ -34,8 +36,8 @@ package struct NexusContent {
             case (Self.unknownEncoding, 2) where isPlain(other): other
             default: nil
             }
-        if let type, !fields.has(3) {
-            self.init(type: type, body: Array(fields.bytes(2)))
+        if let type, !fields.has(PayloadField.externalPayloads) {
+            self.init(type: type, body: Array(fields.bytes(PayloadField.data)))
         } else {
             self.init(type: Self.wholePayload, body: payload)
         }

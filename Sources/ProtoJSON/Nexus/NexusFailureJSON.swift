@@ -113,8 +113,9 @@ package struct NexusFailureJSON {
     private init(temporal failure: ArraySlice<UInt8>, causeCount: Int) {
         let fields = NumberedFields(failure)
         if let info = fields.parts(FailureField.nexusHandlerFailureInfo).last {
-            let behavior = info.number(2) ?? 0
-            self.init(handlerError: info.text(1), "", isRetryable: behavior == 0 ? nil : behavior == 1)
+            let behavior = info.number(HandlerFailureField.retryBehavior) ?? 0
+            self.init(
+                handlerError: info.text(HandlerFailureField.type), "", isRetryable: behavior == 0 ? nil : behavior == 1)
         } else {
             self.init()
             if let found = try? Self.details(of: failure) {
@@ -193,8 +194,11 @@ package struct NexusFailureJSON {
     private func writeKind(to output: inout [UInt8]) {
         let start = output.count
         if isHandlerError {
-            output.appendField(1, Self.plain(FlatJSON.text("type", in: details) ?? "INTERNAL").utf8)
-            if let retryableOverride { output.appendField(2, varint: retryableOverride ? 1 : 2) }
+            output.appendField(
+                HandlerFailureField.type, Self.plain(FlatJSON.text("type", in: details) ?? "INTERNAL").utf8)
+            if let retryableOverride {
+                output.appendField(HandlerFailureField.retryBehavior, varint: retryableOverride ? 1 : 2)
+            }
             return output.wrap(from: start, as: FailureField.nexusHandlerFailureInfo)
         }
         guard !metadata.isEmpty || !details.isEmpty else { return }
@@ -202,11 +206,12 @@ package struct NexusFailureJSON {
         if !isOperationError {
             var rest = Self()
             (rest.metadata, rest.details) = (metadata, details)
-            output.appendField(1, NexusContent.payload([("encoding", "json/plain")], data: rest.json))
-            output.wrap(from: start, as: 3)
+            output.appendField(
+                PayloadsField.payloads, NexusContent.payload([("encoding", "json/plain")], data: rest.json))
+            output.wrap(from: start, as: ApplicationFailureField.details)
         }
-        output.appendField(1, (isOperationError ? "OperationError" : "NexusFailure").utf8)
-        output.appendField(2, varint: 1)
+        output.appendField(ApplicationFailureField.type, (isOperationError ? "OperationError" : "NexusFailure").utf8)
+        output.appendField(ApplicationFailureField.nonRetryable, varint: 1)
         output.wrap(from: start, as: FailureField.applicationFailureInfo)
     }
 

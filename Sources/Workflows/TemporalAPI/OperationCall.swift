@@ -61,7 +61,9 @@ final class OperationCall: WrappingCall {
     private static func undecodableOperation(in request: [UInt8]) -> Operation? {
         var (fields, expected): (_, [Operation]) = (ProtobufFields(request[...]), [.update(), .start])
         while let (number, value) = try? fields.next() {
-            guard number == 2, case .bytes(let bytes) = value, let operation = expected.popLast() else { continue }
+            guard number == MultiOperationField.operations, case .bytes(let bytes) = value,
+                let operation = expected.popLast()
+            else { continue }
             var alone = [UInt8]()
             alone.appendField(number, bytes)
             if (try? Temporal.ExecuteMultiOperationRequest(decoding: alone)) == nil {

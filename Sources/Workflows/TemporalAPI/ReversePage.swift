@@ -41,7 +41,9 @@ struct ReversePage {
         guard case (_, .bytes(let event))? = try? events.next() else { return .unspecified }
         var fields = ProtobufFields(event)
         while let (number, value) = try? fields.next() {
-            if number == 3, case .number(let type) = value { return .init(rawValue: Int32(truncatingIfNeeded: type)) }
+            if number == EventField.eventType, case .number(let type) = value {
+                return .init(rawValue: Int32(truncatingIfNeeded: type))
+            }
         }
         return .unspecified
     }

@@ -13,8 +13,8 @@ extension TemporalService {
         while let (number, value) = try? fields.next() {
             guard case .bytes(let text) = value, !text.isEmpty else { continue }
             // All kinds of polls have these two fields under the same numbers.
-            if number == 1 { namespace = String(decoding: text, as: UTF8.self) }
-            if number == 8 { workerKey = String(decoding: text, as: UTF8.self) }
+            if number == PollField.namespace { namespace = String(decoding: text, as: UTF8.self) }
+            if number == PollField.workerInstanceKey { workerKey = String(decoding: text, as: UTF8.self) }
         }
         if !endsPoll(call, of: workerKey, in: namespace) { call.fail(refusal.status) }
     }
@@ -71,9 +71,9 @@ extension Temporal.RespondWorkflowTaskFailedRequest {
         while let (number, value) = try? fields.next() {
             guard case .bytes(let bytes) = value else { continue }
             switch number {
-            case 1: taskToken = Array(bytes)
-            case 3: identity = Self.name(bytes) ?? ""
-            case 9: namespace = String(decoding: bytes, as: UTF8.self)
+            case CompletionField.taskToken: taskToken = Array(bytes)
+            case CompletionField.identity: identity = Self.name(bytes) ?? ""
+            case CompletionField.namespace: namespace = String(decoding: bytes, as: UTF8.self)
             default: break
             }
         }

@@ -9,15 +9,17 @@ public struct FieldWriter: ~Copyable {
     @usableFromInline var start: UnsafeMutablePointer<UInt8>
     @usableFromInline var end: UnsafeMutablePointer<UInt8>
     @usableFromInline var floor: UnsafeMutablePointer<UInt8>
-    private var isOnHeap = false
+    @usableFromInline var isOnHeap: Bool
 
     /// Swift takes a temporary allocation of up to this size from the stack.
     private static var stackByteCount: Int { 1 << 10 }
 
-    private init(_ floor: UnsafeMutablePointer<UInt8>, byteCount: Int) {
+    @inlinable
+    init(_ floor: UnsafeMutablePointer<UInt8>, byteCount: Int) {
         self.floor = floor
         end = floor + byteCount
         start = end
+        isOnHeap = false
     }
 
     /// What `write` gives, in one array of exactly the right size.
@@ -28,6 +30,19 @@ public struct FieldWriter: ~Copyable {
     @inline(never)
     public static func append(to bytes: inout [UInt8], _ write: (inout FieldWriter) -> Void) {
         withBytes(of: write) { bytes.append(contentsOf: $0) }
+    }
+
+    /// Writes directly into the result, which saves a copy and all checks for room.
+    /// Precondition: `write` uses only the `put` methods, and gives exactly `byteCount` bytes.
+    @inlinable @inline(__always)
+    package static func encode(measuredByteCount byteCount: Int, _ write: (inout FieldWriter) -> Void) -> [UInt8] {
+        Array(unsafeUninitializedCapacity: byteCount) { buffer, count in
+            guard let floor = buffer.baseAddress else { return }
+            var writer = FieldWriter(floor, byteCount: byteCount)
+            write(&writer)
+            count = writer.count
+            invariant(count == byteCount, "a message is as long as it was measured")
+        }
     }
 
     @inline(__always)
@@ -64,16 +79,19 @@ public struct FieldWriter: ~Copyable {
 
     // MARK: - Values without a key
 
+    /// Up to 64 bits, the formula equals the number of bits divided by 7 and rounded up.
+    @inlinable @inline(__always)
+    package static func byteCount(ofVarint value: UInt64) -> Int { (640 &- 9 &* value.leadingZeroBitCount) &>> 6 }
+
     /// Returns where the varint begins. The cursor is an argument, because each stored byte would force a reload of `start`.
-    /// Precondition: 10 bytes are reserved.
-    @inline(__always)
-    private static func put(_ value: UInt64, before end: UnsafeMutablePointer<UInt8>) -> UnsafeMutablePointer<UInt8> {
+    /// Precondition: there is room for it.
+    @inlinable @inline(__always)
+    static func put(_ value: UInt64, before end: UnsafeMutablePointer<UInt8>) -> UnsafeMutablePointer<UInt8> {
         if _fastPath(value < 0x80) {
             end[-1] = UInt8(truncatingIfNeeded: value)
             return end - 1
         }
-        // Up to 64 bits, this equals the number of bits divided by 7 and rounded up.
-        let first = end - (640 &- 9 &* value.leadingZeroBitCount) &>> 6
+        let first = end - byteCount(ofVarint: value)
         var (next, rest) = (first, value)
         repeat {
             next.pointee = UInt8(truncatingIfNeeded: rest) | 0x80
@@ -133,12 +151,12 @@ public struct FieldWriter: ~Copyable {
 
     /// What was written since `count` was `mark` becomes the content of a field.
     @inline(never)
-    public mutating func header(_ field: UInt64, since mark: Int) { putHeader(field, since: mark) }
+    public mutating func header(_ field: UInt64, since mark: Int) { writeHeader(field, since: mark) }
 
     @inline(__always)
-    private mutating func putHeader(_ field: UInt64, since mark: Int) {
+    private mutating func writeHeader(_ field: UInt64, since mark: Int) {
         reserve(20)
-        start = Self.put(field &<< 3 | 2, before: Self.put(UInt64(truncatingIfNeeded: count &- mark), before: start))
+        putHeader(field, since: mark)
     }
 
     /// What `write` gives becomes the content of a field.
@@ -173,7 +191,7 @@ public struct FieldWriter: ~Copyable {
     public mutating func bytes(_ field: UInt64, _ value: [UInt8]) {
         let mark = count
         write(value)
-        putHeader(field, since: mark)
+        writeHeader(field, since: mark)
     }
 
     /// protobuf-c cannot read U+0000 in a text, so U+FFFD takes its place.
@@ -181,7 +199,7 @@ public struct FieldWriter: ~Copyable {
     public mutating func text(_ field: UInt64, _ value: String) {
         let mark = count
         if _slowPath(!value.utf8.span.withUnsafeBytes { write(withoutNUL: $0) }) { replaceNUL(in: value, since: mark) }
-        putHeader(field, since: mark)
+        writeHeader(field, since: mark)
     }
 
     /// Returns false if a byte is 0. Most texts are so short that calls of `memcpy` and `memchr` cost more than the work.
@@ -217,6 +235,29 @@ public struct FieldWriter: ~Copyable {
         write(literal: "-")
         write(digitsOf: value.group.rawValue)
         header(field, since: mark)
+    }
+
+    // MARK: - Fields whose room the caller has ensured
+
+    @inlinable @inline(__always)
+    package mutating func putHeader(_ field: UInt64, since mark: Int) {
+        start = Self.put(field &<< 3 | 2, before: Self.put(UInt64(truncatingIfNeeded: count &- mark), before: start))
+    }
+
+    /// 0 is the default and not written.
+    @inlinable @inline(__always)
+    package mutating func put(_ field: UInt64, _ value: UInt64) {
+        if value != 0 { start = Self.put(field &<< 3, before: Self.put(value, before: start)) }
+    }
+
+    /// Empty bytes are the default and not written.
+    @inlinable @inline(__always)
+    package mutating func put(_ field: UInt64, _ value: [UInt8]) {
+        guard !value.isEmpty else { return }
+        let mark = count
+        start -= value.count
+        start.initialize(from: value, count: value.count)
+        putHeader(field, since: mark)
     }
 
     // MARK: - Maps

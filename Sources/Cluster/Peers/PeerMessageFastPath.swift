@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralProtobuf
 import RaftoralRaft
 
 // Nodes exchange more messages of Raft than of anything else, and most are of a few bytes: for them the way over the
@@ -14,45 +15,55 @@ extension RaftEnvelope {
         guard message.snapshot == nil, peerMessage.snapshotPart == 0, peerMessage.snapshotPartCount == 0 else {
             return nil
         }
-        var inner = 0
-        PlainFields.each(of: peerMessage) { inner += FastPathWriter.byteCount($1) }
+        var inner = byteCount(length: message.context.count)
+        peerMessage.numbersAfterEntries { inner += byteCount($1) }
+        peerMessage.numbersBeforeEntries { inner += byteCount($1) }
         for entry in message.entries {
-            let count = FastPathWriter.byteCount(entry)
-            inner += 1 + FastPathWriter.varintByteCount(UInt64(count)) + count
+            var length = byteCount(length: entry.data.count)
+            entry.numbers { length += byteCount($1) }
+            // An entry without fields still has its key and its length.
+            inner += max(2, byteCount(length: length))
         }
-        inner += FastPathWriter.byteCount(message.context)
         // A message of defaults only, which nobody sends, would be left out.
         guard inner > 0 else { return nil }
-        let total =
-            1 + FastPathWriter.varintByteCount(UInt64(inner)) + inner
-            + FastPathWriter.byteCount(message.from.rawValue) + FastPathWriter.byteCount(peer.rawValue)
-        return Array(unsafeUninitializedCapacity: total) { buffer, count in
-            guard let start = buffer.baseAddress else { return }
-            var writer = FastPathWriter(start)
-            writer.byte(0x0A)
-            writer.varint(UInt64(inner))
-            writer.write(peerMessage)
-            writer.field(0x30, message.from.rawValue)
-            writer.field(0x38, peer.rawValue)
-            count = writer.next - start
-            invariant(count == total, "a message is as long as it was measured")
+        let total = byteCount(length: inner) + byteCount(message.from.rawValue) + byteCount(peer.rawValue)
+        return FieldWriter.encode(measuredByteCount: total) { writer in
+            writer.put(EnvelopeField.toNodeID, peer.rawValue)
+            writer.put(EnvelopeField.fromNodeID, message.from.rawValue)
+            let messageMark = writer.count
+            writer.put(PeerField.context, message.context)
+            peerMessage.numbersAfterEntries { writer.put($0, $1) }
+            for entry in message.entries.reversed() {
+                let mark = writer.count
+                writer.put(EntryField.data, entry.data)
+                entry.numbers { writer.put($0, $1) }
+                writer.putHeader(PeerField.entries, since: mark)
+            }
+            peerMessage.numbersBeforeEntries { writer.put($0, $1) }
+            writer.putHeader(EnvelopeField.raftMessage, since: messageMark)
         }
     }
+
+    /// Measures a field. All numbers of these fields are below 16, so a key has one byte.
+    private static func byteCount(_ value: UInt64) -> Int {
+        value == 0 ? 0 : 1 + FieldWriter.byteCount(ofVarint: value)
+    }
+
+    private static func byteCount(length: Int) -> Int { byteCount(UInt64(length)) + length }
 
     /// What `encoded(carrying:to:)` wrote; nil when the bytes are not certainly that.
     package static func carried(by bytes: UnsafeRawBufferPointer) -> (message: PeerMessage, to: NodeID)? {
         var reader = FastPathReader(bytes)
-        guard let tag = reader.byte(), tag == 0x0A, let inner = reader.bytes() else { return nil }
+        guard let tag = reader.byte(), tag == key(bytes: EnvelopeField.raftMessage), let inner = reader.bytes() else {
+            return nil
+        }
         var from: UInt64 = 0
         var to: UInt64 = 0
-        while !reader.isAtEnd {
-            switch reader.byte() {
-            case 0x30:
-                guard let value = reader.identifier() else { return nil }
-                from = value
-            case 0x38:
-                guard let value = reader.identifier() else { return nil }
-                to = value
+        while let tag = reader.byte() {
+            guard let value = reader.varint() else { return nil }
+            switch tag {
+            case key(varint: EnvelopeField.fromNodeID): from = value
+            case key(varint: EnvelopeField.toNodeID): to = value
             default: return nil
             }
         }
@@ -61,96 +72,39 @@ extension RaftEnvelope {
     }
 }
 
-/// The fields that are numbers, with their tags, in the order of their tags up to the entries and after them.
-private enum PlainFields {
-    static func beforeEntries(of value: PeerMessage, _ body: (UInt8, UInt64) -> Void) {
-        body(0x08, value.group.rawValue)
-        body(0x10, UInt64(value.message.kind.rawValue))
-        body(0x18, value.message.to.rawValue)
-        body(0x20, value.message.from.rawValue)
-        body(0x28, value.message.term.rawValue)
-        body(0x30, value.message.logTerm.rawValue)
-        body(0x38, value.message.index.rawValue)
+// These visit the fields that are numbers, from the last to the first.
+extension PeerMessage {
+    @inline(__always)
+    fileprivate func numbersAfterEntries(_ visit: (UInt64, UInt64) -> Void) {
+        visit(PeerField.rejectHint, message.rejectHint.rawValue)
+        visit(PeerField.reject, message.reject ? 1 : 0)
+        visit(PeerField.vote, message.vote.rawValue)
+        visit(PeerField.commit, message.commit.rawValue)
     }
 
-    static func afterEntries(of value: PeerMessage, _ body: (UInt8, UInt64) -> Void) {
-        body(0x48, value.message.commit.rawValue)
-        body(0x50, value.message.vote.rawValue)
-        body(0x60, value.message.reject ? 1 : 0)
-        body(0x68, value.message.rejectHint.rawValue)
-    }
-
-    static func each(of value: PeerMessage, _ body: (UInt8, UInt64) -> Void) {
-        beforeEntries(of: value, body)
-        afterEntries(of: value, body)
+    @inline(__always)
+    fileprivate func numbersBeforeEntries(_ visit: (UInt64, UInt64) -> Void) {
+        visit(PeerField.index, message.index.rawValue)
+        visit(PeerField.logTerm, message.logTerm.rawValue)
+        visit(PeerField.term, message.term.rawValue)
+        visit(PeerField.from, message.from.rawValue)
+        visit(PeerField.to, message.to.rawValue)
+        visit(PeerField.kind, UInt64(message.kind.rawValue))
+        visit(PeerField.groupID, group.rawValue)
     }
 }
 
-/// Writes protobuf fields; those that have their defaults are left out.
-private struct FastPathWriter {
-    private(set) var next: UnsafeMutablePointer<UInt8>
-
-    init(_ start: UnsafeMutablePointer<UInt8>) { next = start }
-
-    static func varintByteCount(_ value: UInt64) -> Int { (70 - (value | 1).leadingZeroBitCount) / 7 }
-
-    /// With its tag of one byte.
-    static func byteCount(_ value: UInt64) -> Int { value == 0 ? 0 : 1 + varintByteCount(value) }
-
-    static func byteCount(_ bytes: [UInt8]) -> Int {
-        bytes.isEmpty ? 0 : 1 + varintByteCount(UInt64(bytes.count)) + bytes.count
-    }
-
-    /// Without its tag and length.
-    static func byteCount(_ entry: Entry) -> Int {
-        byteCount(entry.term.rawValue) + byteCount(entry.index.rawValue) + byteCount(UInt64(entry.kind.rawValue))
-            + byteCount(entry.data)
-    }
-
-    mutating func byte(_ value: UInt8) {
-        next.initialize(to: value)
-        next += 1
-    }
-
-    mutating func varint(_ value: UInt64) {
-        var rest = value
-        while rest >= 0x80 {
-            byte(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        byte(UInt8(rest))
-    }
-
-    mutating func field(_ tag: UInt8, _ value: UInt64) {
-        if value == 0 { return }
-        byte(tag)
-        varint(value)
-    }
-
-    mutating func field(_ tag: UInt8, _ value: [UInt8]) {
-        if value.isEmpty { return }
-        byte(tag)
-        varint(UInt64(value.count))
-        value.withUnsafeBufferPointer { bytes in
-            if let base = bytes.baseAddress { next.initialize(from: base, count: bytes.count) }
-        }
-        next += value.count
-    }
-
-    mutating func write(_ value: PeerMessage) {
-        PlainFields.beforeEntries(of: value) { field($0, $1) }
-        for entry in value.message.entries {
-            byte(0x42)
-            varint(UInt64(Self.byteCount(entry)))
-            field(0x08, entry.term.rawValue)
-            field(0x10, entry.index.rawValue)
-            field(0x18, UInt64(entry.kind.rawValue))
-            field(0x22, entry.data)
-        }
-        PlainFields.afterEntries(of: value) { field($0, $1) }
-        field(0x72, value.message.context)
+extension Entry {
+    @inline(__always)
+    fileprivate func numbers(_ visit: (UInt64, UInt64) -> Void) {
+        visit(EntryField.kind, UInt64(kind.rawValue))
+        visit(EntryField.index, index.rawValue)
+        visit(EntryField.term, term.rawValue)
     }
 }
+
+@inline(__always) private func key(varint field: UInt64) -> UInt8 { UInt8(field << 3) }
+@inline(__always) private func key(bytes field: UInt64) -> UInt8 { UInt8(field << 3 | 2) }
 
 /// Reads protobuf fields; nil at anything that is not plain.
 private struct FastPathReader {
@@ -160,8 +114,6 @@ private struct FastPathReader {
     private static let fieldCountMax = 64
 
     init(_ bytes: UnsafeRawBufferPointer) { all = bytes }
-
-    var isAtEnd: Bool { offset == all.count }
 
     mutating func byte() -> UInt8? {
         guard offset < all.count else { return nil }
@@ -182,9 +134,6 @@ private struct FastPathReader {
         return nil
     }
 
-    /// Nine bytes of seven bits: never above 2^63 − 1, the largest identifier.
-    mutating func identifier() -> UInt64? { varint() }
-
     mutating func bytes() -> UnsafeRawBufferPointer? {
         guard let count = varint(), count <= UInt64(all.count - offset) else { return nil }
         defer { offset += Int(count) }
@@ -200,7 +149,7 @@ private struct FastPathReader {
         var value = PeerMessage(group: .membership, message: Message(kind: .hup))
         var fieldCount = 0
         while let tag = reader.byte() {
-            if tag == 0x42 {
+            if tag == key(bytes: PeerField.entries) {
                 guard let bytes = reader.bytes(), let entry = entry(bytes) else { return nil }
                 value.message.entries.append(entry)
                 continue
@@ -212,28 +161,28 @@ private struct FastPathReader {
     }
 
     private mutating func read(_ tag: UInt8, into value: inout PeerMessage) -> Bool {
-        if tag == 0x10 {
+        if tag == key(varint: PeerField.kind) {
             guard let kind = small(MessageKind.self) else { return false }
             value.message.kind = kind
             return true
         }
-        if tag == 0x72 {
+        if tag == key(bytes: PeerField.context) {
             guard let bytes = bytes() else { return false }
             value.message.context = Array(bytes)
             return true
         }
-        guard let number = identifier() else { return false }
+        guard let number = varint() else { return false }
         switch tag {
-        case 0x08: value.group = GroupID(rawValue: number)
-        case 0x18: value.message.to = NodeID(rawValue: number)
-        case 0x20: value.message.from = NodeID(rawValue: number)
-        case 0x28: value.message.term = Term(rawValue: number)
-        case 0x30: value.message.logTerm = Term(rawValue: number)
-        case 0x38: value.message.index = LogIndex(rawValue: number)
-        case 0x48: value.message.commit = LogIndex(rawValue: number)
-        case 0x50: value.message.vote = NodeID(rawValue: number)
-        case 0x60: value.message.reject = number != 0
-        case 0x68: value.message.rejectHint = LogIndex(rawValue: number)
+        case key(varint: PeerField.groupID): value.group = GroupID(rawValue: number)
+        case key(varint: PeerField.to): value.message.to = NodeID(rawValue: number)
+        case key(varint: PeerField.from): value.message.from = NodeID(rawValue: number)
+        case key(varint: PeerField.term): value.message.term = Term(rawValue: number)
+        case key(varint: PeerField.logTerm): value.message.logTerm = Term(rawValue: number)
+        case key(varint: PeerField.index): value.message.index = LogIndex(rawValue: number)
+        case key(varint: PeerField.commit): value.message.commit = LogIndex(rawValue: number)
+        case key(varint: PeerField.vote): value.message.vote = NodeID(rawValue: number)
+        case key(varint: PeerField.reject): value.message.reject = number != 0
+        case key(varint: PeerField.rejectHint): value.message.rejectHint = LogIndex(rawValue: number)
         default: return false
         }
         return true
@@ -249,16 +198,16 @@ private struct FastPathReader {
             fieldCount += 1
             guard fieldCount <= fieldCountMax else { return nil }
             switch tag {
-            case 0x08:
-                guard let number = reader.identifier() else { return nil }
+            case key(varint: EntryField.term):
+                guard let number = reader.varint() else { return nil }
                 entry.term = Term(rawValue: number)
-            case 0x10:
-                guard let number = reader.identifier() else { return nil }
+            case key(varint: EntryField.index):
+                guard let number = reader.varint() else { return nil }
                 entry.index = LogIndex(rawValue: number)
-            case 0x18:
+            case key(varint: EntryField.kind):
                 guard let kind = reader.small(EntryKind.self) else { return nil }
                 entry.kind = kind
-            case 0x22:
+            case key(bytes: EntryField.data):
                 guard let data = reader.bytes() else { return nil }
                 entry.data = Array(data)
             default: return nil

@@ -10,8 +10,6 @@ package final class Promise<Value: Sendable>: @unchecked Sendable {
 
     package init() {}
 
-    package var isFulfilled: Bool { lock.withLock { value != nil } }
-
     /// The first value counts; later ones are ignored.
     package func fulfill(_ value: Value) {
         let waiter: CheckedContinuation<Value, Never>? = lock.withLock {

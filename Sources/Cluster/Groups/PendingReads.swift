@@ -19,7 +19,6 @@ struct PendingReads {
     private var confirmed: [(index: LogIndex, read: Read)] = []
 
     var count: Int { waiting.count + asked.count + confirmed.count }
-    var hasWaiting: Bool { !waiting.isEmpty }
 
     mutating func add(expires: Nanoseconds, completion: @escaping Completion) {
         waiting.append(Read(expires: expires, completion: completion))

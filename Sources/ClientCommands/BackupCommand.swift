@@ -45,9 +45,7 @@ struct BackupWriter {
             file.abandon()
             throw error
         }
-        _ = try? await client.call(
-            ClusterServicePath.endBackup, EndBackupRequest(backupID: begun.backupID), EndBackupResponse.self,
-            at: address, timeout: options.timeout)
+        _ = try? await client.call(EndBackupRequest(backupID: begun.backupID), at: address, timeout: options.timeout)
         Console.answer(
             options.output,
             BackupView(
@@ -71,9 +69,7 @@ struct BackupWriter {
             let progress = CopyProgress(at: address, environment: client.environment)
             defer { progress.stop() }
             do throws(ClientFailure) {
-                let begun = try await client.call(
-                    ClusterServicePath.beginBackup, BeginBackupRequest(), BeginBackupResponse.self, at: address,
-                    timeout: 86_400)
+                let begun = try await client.call(BeginBackupRequest(), at: address, timeout: 86_400)
                 return (begun, address)
             } catch {
                 last = error
@@ -110,9 +106,7 @@ struct BackupWriter {
         var attempt = 0
         while true {
             do throws(ClientFailure) {
-                return try await client.call(
-                    ClusterServicePath.readBackup, request, ReadBackupResponse.self, at: address,
-                    timeout: options.timeout)
+                return try await client.call(request, at: address, timeout: options.timeout)
             } catch {
                 attempt += 1
                 guard error.mayPass, attempt < 10 else { throw error }

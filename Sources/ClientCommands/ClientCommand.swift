@@ -75,33 +75,28 @@ package struct ClusterClient {
     }
 
     /// With `waits`, for as long as it takes. `kind`: every command is recognised by the cluster when it is repeated.
-    package func call<Request: WireMessage, Response: WireMessage>(
-        _ path: String, _ request: Request, _ response: Response.Type, kind: CallKind = .read, waits: Bool = false
-    ) async throws(ClientFailure) -> Response {
+    package func call<Request: MethodRequest>(
+        _ request: Request, kind: CallKind = .read, waits: Bool = false
+    ) async throws(ClientFailure) -> Request.Answer {
         do throws(GRPCStatus) {
             return try await channel.call(
-                path, request, response, kind: kind, timeout: waits ? nil : .seconds(options.timeout))
+                Request.methodPath, request, Request.Answer.self, kind: kind,
+                timeout: waits ? nil : .seconds(options.timeout))
         } catch {
             throw ClientFailure(error, at: options.address.addresses, isCleartext: !options.security.isTLS)
         }
     }
 
-    func call<Request: MethodRequest>(
-        _ request: Request, kind: CallKind = .read
-    ) async throws(ClientFailure) -> Request.Answer {
-        try await call(Request.methodPath, request, Request.Answer.self, kind: kind)
-    }
-
     /// A call to this one node, which gets `timeout` seconds.
-    package func call<Request: WireMessage, Response: WireMessage>(
-        _ path: String, _ request: Request, _ response: Response.Type, at address: HostPort, timeout: UInt64
-    ) async throws(ClientFailure) -> Response {
+    package func call<Request: MethodRequest>(
+        _ request: Request, at address: HostPort, timeout: UInt64
+    ) async throws(ClientFailure) -> Request.Answer {
         let client = NodeClient(
             environment: environment, limits: Limits().wire, target: address,
             random: SeededRandom(seed: environment.randomSeed))
         defer { client.close() }
         do throws(GRPCStatus) {
-            return try await client.call(path, request, response, timeout: .seconds(timeout))
+            return try await client.call(Request.methodPath, request, Request.Answer.self, timeout: .seconds(timeout))
         } catch {
             throw ClientFailure(error, at: [address], isCleartext: !options.security.isTLS)
         }

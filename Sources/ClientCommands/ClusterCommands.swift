@@ -20,8 +20,7 @@ package enum ClusterCommands {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let asked = try await client.call(
-                ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self)
+            let asked = try await client.call(ClusterStatusRequest())
             if options.output == .json {
                 Console.json(ClusterView(asked))
             } else {
@@ -56,9 +55,7 @@ package enum ClusterCommands {
         ) async -> ClusterStatusResponse? {
             if member.nodeID == asked.nodeID { return asked }
             guard let address = HostPort(member.address) else { return nil }
-            return try? await client.call(
-                ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self, at: address,
-                timeout: min(2, client.options.timeout))
+            return try? await client.call(ClusterStatusRequest(), at: address, timeout: min(2, client.options.timeout))
         }
 
         private func row(
@@ -103,9 +100,7 @@ package enum ClusterCommands {
         var group: UInt64 = GroupID.firstWorkflows.rawValue
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            _ = try await client.call(
-                ClusterServicePath.transferLeader,
-                TransferLeaderRequest(groupID: GroupID(group), nodeID: NodeID(node)), TransferLeaderResponse.self)
+            _ = try await client.call(TransferLeaderRequest(groupID: GroupID(group), nodeID: NodeID(node)))
             Console.answer(
                 options.output, ["groupID": group, "nodeID": node],
                 "asked the leader of group \(group) to transfer leadership to node \(node)")

@@ -111,9 +111,7 @@ package final class LocalCluster {
 
     private func watchLeader() async {
         for node in nodes where node.pid != nil {
-            let status = try? await client.call(
-                ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self,
-                at: node.address.fromThisMachine, timeout: 1)
+            let status = try? await client.call(ClusterStatusRequest(), at: node.address.fromThisMachine, timeout: 1)
             guard let status, status.groups.contains(where: { $0.groupID == .firstWorkflows && $0.role == .leader })
             else { continue }
             if leader == nil {

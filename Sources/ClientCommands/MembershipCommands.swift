@@ -10,8 +10,7 @@ extension ClusterCommands {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let asked = try await client.call(
-                ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self)
+            let asked = try await client.call(ClusterStatusRequest())
             if options.output == .json {
                 Console.json(ClusterView(asked))
                 return try ClusterCommands.requireLeaders(asked)
@@ -112,8 +111,7 @@ struct RemovalOptions: ParsableArguments {
     }
 
     func remove(_ node: NodeID, _ client: ClusterClient, _ watch: MembershipWatch) async throws(ClientFailure) {
-        _ = try await client.call(
-            ClusterServicePath.remove, RemoveRequest(nodeID: node, isForced: force), RemoveResponse.self, kind: .write)
+        _ = try await client.call(RemoveRequest(nodeID: node, isForced: force), kind: .write)
         if wait > 0 {
             let end = client.environment.clock.now + .seconds(wait)
             try await watch.wait(

@@ -29,8 +29,7 @@ struct MembershipWatch {
     }
 
     static func start(_ client: ClusterClient) async throws(ClientFailure) -> MembershipWatch {
-        let asked = try await client.call(
-            ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self)
+        let asked = try await client.call(ClusterStatusRequest())
         return MembershipWatch(client, asked)
     }
 
@@ -46,8 +45,7 @@ struct MembershipWatch {
         for address in members.compactMap({ HostPort($0.address) }) + given where seen.insert(address).inserted {
             guard
                 let status = try? await client.call(
-                    ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self, at: address,
-                    timeout: min(5, client.options.timeout))
+                    ClusterStatusRequest(), at: address, timeout: min(5, client.options.timeout))
             else { continue }
             others.append(status)
             visit(status)

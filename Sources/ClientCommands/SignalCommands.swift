@@ -22,12 +22,11 @@ extension WorkflowCommands {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let value = try WorkflowInput.read(value, orFile: nil)
             _ = try await client.call(
-                WorkflowServicePath.signal,
                 SignalWorkflowRequest(
                     workflowID: id, runID: try await client.shortID(run, of: id, in: scope.namespace), name: name,
                     value: self.value == nil ? nil : Payload(data: Array(value.text.utf8)),
                     requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace),
-                SignalWorkflowResponse.self, kind: .write)
+                kind: .write)
             Console.answer(options.output, ["workflowID": id, "signal": name], "✓ \(id) has the signal '\(name)'")
         }
     }
@@ -45,11 +44,9 @@ extension WorkflowCommands {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             _ = try await client.call(
-                WorkflowServicePath.cancel,
                 CancelWorkflowRequest(
                     workflowID: id, runID: try await client.shortID(run, of: id, in: scope.namespace), reason: reason,
-                    namespace: scope.namespace),
-                CancelWorkflowResponse.self, kind: .write)
+                    namespace: scope.namespace), kind: .write)
             Console.answer(options.output, ["workflowID": id], "✓ \(id) is asked to end")
         }
     }

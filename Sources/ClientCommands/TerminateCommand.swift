@@ -20,9 +20,8 @@ extension WorkflowCommands {
             var run = self.run.flatMap(RunID.init)
             if run == nil { run = try await client.resolve(self.run, of: id, in: scope.namespace).id }
             let answer = try await client.call(
-                WorkflowServicePath.terminate,
                 TerminateWorkflowRequest(workflowID: id, runID: run, reason: reason, namespace: scope.namespace),
-                TerminateWorkflowResponse.self, kind: .write)
+                kind: .write)
             let names = RunNames(id: answer.runID, uuid: answer.runUUID)
             switch options.output {
             case .json:

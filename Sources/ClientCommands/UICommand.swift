@@ -28,9 +28,7 @@ package struct UICommand: ClientCommand {
         var failure = ClientFailure("no address is given")
         for address in addresses {
             do throws(ClientFailure) {
-                _ = try await client.call(
-                    ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self, at: address,
-                    timeout: min(2, options.timeout))
+                _ = try await client.call(ClusterStatusRequest(), at: address, timeout: min(2, options.timeout))
             } catch {
                 failure = error
                 // A refusal is an answer, too: the page asks for a token.

@@ -18,8 +18,7 @@ extension ClusterCommands {
             try await BackupWriter(client: client, out: backup, force: force).write()
             var left: UInt64?
             while left != 0 {
-                let answer = try await client.call(
-                    ClusterServicePath.upgrade, UpgradeRequest(), UpgradeResponse.self)
+                let answer = try await client.call(UpgradeRequest())
                 left = answer.left
                 if answer.left > 0 { Console.error("\(answer.left) workflows left") }
             }

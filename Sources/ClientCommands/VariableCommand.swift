@@ -17,9 +17,7 @@ package struct VariableCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
-                VariableServicePath.put,
                 PutRequest(key: variable.key, value: Array(variable.value.utf8), requestID: UUID().uuidString),
-                PutResponse.self,
                 kind: .write)
             Console.answer(options.output, ["revision": answer.revision], "revision \(answer.revision)")
         }
@@ -33,8 +31,7 @@ package struct VariableCommand: ParsableCommand {
             false
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let answer = try await client.call(
-                VariableServicePath.get, GetRequest(key: key, stale: stale), GetResponse.self)
+            let answer = try await client.call(GetRequest(key: key, stale: stale))
             guard answer.found else { throw ClientFailure("there is no variable '\(key)'", .notFound) }
             switch options.output {
             case .table: Console.data(answer.value)
@@ -53,11 +50,9 @@ package struct VariableCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.call(
-                VariableServicePath.compareAndSwap,
                 CompareAndSwapRequest(
                     key: variable.key, expectedRevision: revision, value: Array(variable.value.utf8),
-                    requestID: UUID().uuidString),
-                CompareAndSwapResponse.self, kind: .write)
+                    requestID: UUID().uuidString), kind: .write)
             guard answer.swapped else {
                 throw ClientFailure(
                     "'\(variable.key)' was not changed: its revision is \(answer.revision), not \(revision)"
@@ -73,9 +68,7 @@ package struct VariableCommand: ParsableCommand {
         @Argument(help: "The variable's key.") var key: String
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let answer = try await client.call(
-                VariableServicePath.delete, DeleteRequest(key: key, requestID: UUID().uuidString), DeleteResponse.self,
-                kind: .write)
+            let answer = try await client.call(DeleteRequest(key: key, requestID: UUID().uuidString), kind: .write)
             Console.answer(
                 options.output, ["existed": answer.existed], answer.existed ? "deleted" : "there was no such variable")
         }

@@ -12,14 +12,11 @@ extension ClusterCommands {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var members = try await client.call(
-                ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self
-            ).members
+            var members = try await client.call(ClusterStatusRequest()).members
             var comparison = ReplicaComparison()
             var next: LogIndex? = 0
             while let after = next {
-                let begun = try await client.call(
-                    ClusterServicePath.beginVerify, BeginVerifyRequest(afterIndex: after), BeginVerifyResponse.self)
+                let begun = try await client.call(BeginVerifyRequest(afterIndex: after))
                 var parts: [GetChecksumsResponse] = []
                 for member in members {
                     do throws(ClientFailure) {
@@ -46,8 +43,7 @@ extension ClusterCommands {
             let start = clock.now
             repeat {
                 let part = try await client.call(
-                    ClusterServicePath.getChecksums, GetChecksumsRequest(verifyID: id), GetChecksumsResponse.self,
-                    at: address, timeout: options.timeout)
+                    GetChecksumsRequest(verifyID: id), at: address, timeout: options.timeout)
                 guard part.nodeID == member.nodeID else { throw ClientFailure("node \(part.nodeID) has its address") }
                 if part.appliedIndex > 0 { return part }
                 await client.pause(.milliseconds(50))

@@ -46,11 +46,10 @@ package enum WorkflowCommands {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let input = try WorkflowInput.read(input, orFile: inputFile)
             let started = try await client.call(
-                WorkflowServicePath.start,
                 StartWorkflowRequest(
                     workflowID: id, type: type, version: typeVersion, input: Payload(data: Array(input.text.utf8)),
                     requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace),
-                StartWorkflowResponse.self, kind: .write)
+                kind: .write)
             let run = RunNames(id: started.runID, uuid: started.runUUID)
             if wait {
                 if options.output == .table { Console.show("▶ \(started.workflowID), run \(run)") }
@@ -160,11 +159,9 @@ package enum WorkflowCommands {
             let reasons = "RaftoralWaitReason IN ('NoWorker', 'WorkflowTaskFails', 'ActivityFails', 'Backlog', 'Limit')"
             let query = !stuck ? query : query.isEmpty ? reasons : "\(reasons) AND (\(query))"
             let answer = try await client.call(
-                WorkflowServicePath.list,
                 ListWorkflowsRequest(
                     type: type, status: status, pageSize: limit, pageToken: page, namespace: scope.namespace,
-                    query: query),
-                ListWorkflowsResponse.self)
+                    query: query))
             let waits = await client.waits(of: answer.workflows, in: scope.namespace)
             if options.output == .json {
                 return Console.json(
@@ -225,9 +222,8 @@ extension ClusterClient {
         while true {
             do throws(ClientFailure) {
                 return try await call(
-                    WorkflowServicePath.result,
                     GetWorkflowResultRequest(workflowID: workflow, runID: run, namespace: namespace),
-                    GetWorkflowResultResponse.self, waits: options.givenTimeout == nil)
+                    waits: options.givenTimeout == nil)
             } catch {
                 if error.isTimeout {
                     let option = namespace.isEmpty ? "" : " --namespace \(namespace)"

@@ -24,9 +24,9 @@ extension WorkflowCommand {
             SampleWorkflows.register(in: &registry)
             let report = try await ReplayReport(of: type, in: scope.namespace, limit: limit) {
                 request throws(ClientFailure) in
-                try await client.call(WorkflowServicePath.list, request, ListWorkflowsResponse.self)
+                try await client.call(request)
             } describe: { request throws(ClientFailure) in
-                try await client.call(WorkflowServicePath.describe, request, DescribeWorkflowResponse.self)
+                try await client.call(request)
             } check: { history throws(ClientFailure) in
                 do throws(WorkflowCallError) {
                     return try await history.divergence(

@@ -40,10 +40,7 @@ package struct ActivityCommand: ParsableCommand {
         @Option(help: "From 1 (first) to 5 (last). (default: 3)") var priority: Int32?
         @Flag(help: "Wait for the result and print it.") var wait = false
 
-        func validate() throws {
-            if input != nil, inputFile != nil { throw ValidationError("Give --input or --input-file, not both.") }
-            _ = try input.map { try WorkflowInput.argument($0) }
-        }
+        func validate() throws { try WorkflowInput.validate(input, orFile: inputFile) }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             var request = Temporal.StartActivityExecutionRequest(
@@ -54,9 +51,7 @@ package struct ActivityCommand: ParsableCommand {
                 priority: priority.map { Temporal.Priority(priorityKey: $0).encoded() } ?? [],
                 startDelay: delay.map { .init(seconds: $0.seconds) })
             if input != nil || inputFile != nil {
-                let json = Array(try WorkflowInput.read(input, orFile: inputFile).text.utf8)
-                let payload = Temporal.Payload(metadata: ["encoding": Array("json/plain".utf8)], data: json)
-                request.input = Temporal.Payloads(payloads: [payload]).encoded()
+                request.input = try WorkflowInput.payloads(input, orFile: inputFile)
             }
             let (id, runID) = (request.activityID, try await client.call(request, kind: .write).runID)
             if !wait || options.output == .table {

@@ -43,10 +43,7 @@ package struct ScheduleCommand: ParsableCommand {
         @Flag(help: "Pause when a run fails or times out.") var pauseOnFailure = false
         @Flag(help: "Begin paused.") var paused = false
 
-        func validate() throws {
-            if input != nil, inputFile != nil { throw ValidationError("Give --input or --input-file, not both.") }
-            _ = try input.map { try WorkflowInput.argument($0) }
-        }
+        func validate() throws { try WorkflowInput.validate(input, orFile: inputFile) }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             var action = Temporal.NewWorkflowExecutionInfo(
@@ -54,9 +51,7 @@ package struct ScheduleCommand: ParsableCommand {
                 taskQueue: .init(name: taskQueue ?? Execution.functionQueue, kind: .normal))
             // A Temporal workflow may take no argument.
             if taskQueue == nil || input != nil || inputFile != nil {
-                let json = Array(try WorkflowInput.read(input, orFile: inputFile).text.utf8)
-                let payload = Temporal.Payload(metadata: ["encoding": Array("json/plain".utf8)], data: json)
-                action.input = Temporal.Payloads(payloads: [payload]).encoded()
+                action.input = try WorkflowInput.payloads(input, orFile: inputFile)
             }
             let spec = Temporal.ScheduleSpec(
                 cronString: cron, interval: every.map { [.init(interval: .init(seconds: $0.seconds))] } ?? [],

@@ -38,10 +38,7 @@ package enum WorkflowCommands {
         @Flag(help: "Wait for the result and print it.")
         var wait = false
 
-        func validate() throws {
-            if input != nil, inputFile != nil { throw ValidationError("Give --input or --input-file, not both.") }
-            _ = try input.map { try WorkflowInput.argument($0) }
-        }
+        func validate() throws { try WorkflowInput.validate(input, orFile: inputFile) }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let input = try WorkflowInput.read(input, orFile: inputFile)

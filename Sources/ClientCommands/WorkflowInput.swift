@@ -2,6 +2,7 @@ import ArgumentParser
 import Glibc
 import RaftoralAccess
 import RaftoralBase
+import RaftoralEngine
 import RaftoralReactor
 
 /// The input of a workflow, from a flag or a file.
@@ -13,6 +14,16 @@ enum WorkflowInput {
             let shown = text.count > 200 ? text.prefix(200) + "…" : text[...]
             throw ValidationError("--input is not JSON: \(String(shown).escapingControls())\n  • \(error)")
         }
+    }
+
+    static func validate(_ text: String?, orFile path: String?) throws {
+        if text != nil, path != nil { throw ValidationError("Give --input or --input-file, not both.") }
+        _ = try text.map { try argument($0) }
+    }
+
+    /// Returns the input as encoded `Payloads`.
+    static func payloads(_ argument: String?, orFile path: String?) throws(ClientFailure) -> [UInt8] {
+        Payload(data: Array(try read(argument, orFile: path).text.utf8)).list
     }
 
     /// `null` without either.

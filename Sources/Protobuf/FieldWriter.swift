@@ -215,7 +215,10 @@ public struct FieldWriter: ~Copyable {
         @inline(__always) func copy<Word: FixedWidthInteger & BitwiseCopyable>(_: Word.Type, at offset: Int) -> Bool {
             let (word, ones): (Word, Word) = ((source + offset).loadUnaligned(as: Word.self), .max / 255)
             (target + offset).storeBytes(of: word, as: Word.self)
-            return (word &- ones) & ~word & (ones &<< 7) == 0
+            // As one expression, this takes the type checker 20 s.
+            let tops: Word = ones &<< 7
+            let borrows: Word = (word &- ones) & ~word
+            return borrows & tops == Word.zero
         }
         // The first word and the last one may overlap.
         if text.count < 8 { return copy(UInt32.self, at: 0) && copy(UInt32.self, at: text.count &- 4) }

@@ -192,6 +192,42 @@ final class TaskDispatcherTests: XCTestCase {
         XCTAssertEqual(try answers(again), ["empty"])
     }
 
+    func test_noOrderOfEventsAnswersAPollTwiceOrNever() throws {
+        for seed in UInt64(1)...40 {
+            var random = SeededRandom(seed: seed)
+            let bench = Bench(try makeGroup(seed: seed) { $0.node.pollCountMax = 4 })
+            let pollTime = Nanoseconds.milliseconds(NodeLimits().pollMilliseconds)
+            var calls: [TestCall] = []
+            for step in 0..<200 {
+                switch random.next() % 16 {
+                case 0, 1: bench.start("w\(step / 8)")
+                case 2, 3: calls.append(bench.poll())
+                case 4..<8: calls.append(bench.poll(id: "p\(step / 12)", copy: UInt32(random.next() % 3)))
+                case 8: calls.suffix(4).randomElement(using: &random)?.cancel()
+                case 9: bench.group.clock.pass(pollTime / 2)
+                case 10: bench.group.failProposals(areKept: step % 2 == 0)
+                case 11: bench.lead(step % 4 > 0)
+                case 12:
+                    bench.dispatcher.endPolls(of: "key", identity: "worker", in: [.init(0, name: "q", kind: .workflow)])
+                case 13:
+                    let run = Temporal.WorkflowExecution(workflowID: "w\(step / 8)")
+                    bench.dispatcher.propose(.terminate(.init(request: .init(workflowExecution: run)))) { _ in }
+                default: bench.group.commit()
+                }
+            }
+            bench.group.commit()
+            bench.group.clock.pass(pollTime)
+            for call in calls where !call.isCancelled { XCTAssertEqual(call.answers.count, 1, "seed \(seed)") }
+            let tokens = try calls.flatMap(\.answers).compactMap { try? $0.get() }.filter { !$0.isEmpty }.map {
+                try Temporal.PollWorkflowTaskQueueResponse(decoding: $0).taskToken
+            }
+            XCTAssertEqual(Set(tokens).count, tokens.count, "seed \(seed)")
+            // The limit counts no poll that has ended.
+            bench.lead(true)
+            XCTAssertEqual((0..<5).map { _ in bench.poll("other").answers.count }, [0, 0, 0, 0, 1], "seed \(seed)")
+        }
+    }
+
     // MARK: - Beyond memory
 
     private func makeSmallGroup(seed: UInt64 = 1) throws -> TestGroup {

@@ -39,7 +39,11 @@ final class NexusQueues: NexusCarrier {
     private(set) var queues: [TaskQueueKey: Queue] = [:]
     /// By their task tokens, which cannot be guessed: an answer changes a run in the caller's namespace.
     private(set) var handedOut: [[UInt8]: HandedOut] = [:]
-    private var pollerCount = 0
+    private lazy var polls = Polls(
+        on: node, refusal: "polls for Nexus tasks are waiting here (node.pollCountMax): try again later"
+    ) { [unowned self] in queue($0).workers }
+    /// The polls whose attempts are being loaded.
+    private var reserved: [ObjectIdentifier: Poller] = [:]
     private var sweepAt: Nanoseconds = 0
 
     init(_ tasks: TaskDispatcher) { self.tasks = tasks }
@@ -108,10 +112,11 @@ final class NexusQueues: NexusCarrier {
     private func match(_ queue: Queue) {
         guard !queue.isMatching else { return }
         queue.isMatching = true
-        while !queue.attempts.isEmpty, let poller = queue.workers.takePoller() {
-            pollerCount -= 1
+        while !queue.attempts.isEmpty, let poller = polls.reserve(in: queue.workers, for: .backlog) {
+            reserved[ObjectIdentifier(poller)] = poller
             let attempt = queue.attempts.removeFirst()
             attempt.take { [self] task in
+                reserved[ObjectIdentifier(poller)] = nil
                 if let task { hand(task, of: attempt, to: poller, queue) } else { wait(poller) }
             }
         }
@@ -133,13 +138,12 @@ final class NexusQueues: NexusCarrier {
         handedOut[token] = HandedOut(
             namespace: poller.key.namespace, isCancellation: task.isCancellation, attempt: attempt, timer: timer)
         queue.workers.dispatched.count(now: tasks.now)
-        poller.timer?.cancel()
         var request = task.request
         // Older SDKs look only for this spelling.
         request.header["Request-Timeout"] = task.request.header["request-timeout"]
         let age = tasks.group.milliseconds - attempt.dueMilliseconds
         poller.meetTask(ageMilliseconds: age, of: queue.workers, hasBacklog: !queue.attempts.isEmpty)
-        poller.call.respond(
+        poller.end().respond(
             Temporal.PollNexusTaskQueueResponse(
                 taskToken: token, request: request, pollerScalingDecision: poller.advice(now: tasks.now)))
     }
@@ -155,53 +159,24 @@ final class NexusQueues: NexusCarrier {
 
     func poll(_ poller: Poller) {
         guard !poller.call.isCancelled else { return }
-        guard tasks.isLeading else { return tasks.sendToLeader(poller) }
-        guard pollerCount < node.limits.node.pollCountMax else {
-            return poller.call.fail(
-                .resourceExhausted,
-                "\(pollerCount) polls for Nexus tasks are waiting here (node.pollCountMax): try again later")
+        guard tasks.isLeading else { return poller.end().sendToLeader() }
+        if polls.add(poller, onCancel: { [weak self] in _ = self?.polls.remove(poller) }) != nil {
+            match(queue(poller.key))
         }
-        poller.timer = node.clock.schedule(after: tasks.pollTime(of: poller.call)) { [weak self] in self?.giveUp(poller)
-        }
-        poller.call.onCancel = { [weak self] in self?.remove(poller) }
-        let queue = queue(poller.key)
-        queue.workers.add(poller, now: tasks.now)
-        pollerCount += 1
-        match(queue)
     }
 
-    /// The attempt that the poller was to get is not needed any more.
+    /// The attempt for which the poll was reserved is not needed any more.
     private func wait(_ poller: Poller) {
         guard !poller.call.isCancelled else { return }
-        guard tasks.isLeading else { return tasks.sendToLeader(poller) }
-        guard !poller.isOverdue else { return poller.call.respond([]) }
-        let queue = queue(poller.key)
-        queue.workers.addFirst(poller)
-        pollerCount += 1
-        match(queue)
+        guard tasks.isLeading else { return poller.end().sendToLeader() }
+        if polls.release(poller) == .requeue { match(queue(poller.key)) }
     }
 
-    @discardableResult
-    private func remove(_ poller: Poller) -> Bool {
-        poller.timer?.cancel()
-        guard queues[poller.key]?.workers.remove(poller) == true else { return false }
-        pollerCount -= 1
-        return true
-    }
-
-    private func giveUp(_ poller: Poller) {
-        poller.isOverdue = true
-        if remove(poller) { poller.call.respond([]) }
-    }
-
-    /// The worker shuts down, and waits for the answers to its polls.
     func endPolls(of workerKey: String, identity: String, in key: TaskQueueKey) {
-        guard !workerKey.isEmpty else { return }
         let versions = [.unversioned] + (routing(of: key)?.members ?? [])
-        for workers in versions.compactMap({ queues[key.of($0)]?.workers }) {
-            for poller in workers.pollers where poller.workerKey == workerKey { giveUp(poller) }
-            if !workers.pollers.contains(where: { $0.identity == identity }) { workers.forgetPoller(identity) }
-        }
+        polls.end(
+            of: workerKey, identity: identity, in: versions.compactMap { queues[key.of($0)]?.workers },
+            reserved: reserved.values.filter { $0.key.of(.unversioned) == key })
     }
 
     // MARK: - Time
@@ -209,13 +184,12 @@ final class NexusQueues: NexusCarrier {
     /// The next leader repeats the attempts. The workers find it by themselves.
     func stepDown() {
         let old = queues.keys.ordered().compactMap { queues[$0] }
-        (queues, pollerCount) = ([:], 0)
+        let calls = polls.removeAll(from: old.map(\.workers))
+        queues = [:]
         let lost = NexusOutcome.handlerError(type: "UNAVAILABLE", message: "another node leads")
         for token in handedOut.keys.ordered(by: { $0.lexicographicallyPrecedes($1) }) { finish(token, with: lost) }
-        for queue in old {
-            for poller in queue.workers.pollers { tasks.sendToLeader(poller) }
-            for attempt in queue.attempts where !attempt.isWithdrawn { attempt.finish(lost) }
-        }
+        for call in calls { call.sendToLeader() }
+        for attempt in old.flatMap(\.attempts) where !attempt.isWithdrawn { attempt.finish(lost) }
     }
 
     /// Forgets queues that nobody uses.

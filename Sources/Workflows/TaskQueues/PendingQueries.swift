@@ -72,11 +72,8 @@ final class PendingQueries {
         byteCount += query.query.count
         byRun[run.id.index, default: []].append(number)
         call.onCancel = { [weak self] in _ = self?.remove(number) }
-        if let deadline = call.deadline {
-            let left = deadline - min(deadline, dispatcher.now)
-            query.lastCheck = node.clock.schedule(after: max(left - min(left, .seconds(1)), left / 2)) {
-                [weak self] in self?.failWithoutWorker(number)
-            }
+        if let patience = call.patience(now: dispatcher.now) {
+            query.lastCheck = node.clock.schedule(after: patience) { [weak self] in self?.failWithoutWorker(number) }
         }
         dispatch(number)
     }
@@ -185,14 +182,13 @@ final class PendingQueries {
         retryLater(number, query, after: query.patience)
         // A long replay takes its time.
         query.patience = min(2 * query.patience, .seconds(60))
-        poller.timer?.cancel()
         // The token has no run. It names the node, the query and the namespace instead.
         let token = TaskToken(
             scheduledEventID: Int64(bitPattern: node.id.rawValue), startedIndex: LogIndex(rawValue: number),
             workflowHash: UInt64(run.state.namespace))
         var task = run.queryTaskAnswer(token: token.encoded(), query: query.query, hasCache: poller.isSticky)
         task.pollerScalingDecision = poller.advice(now: dispatcher.now)
-        poller.call.respond(task)
+        poller.end().respond(task)
         return true
     }
 
@@ -231,9 +227,7 @@ final class PendingQueries {
     }
 
     func failAll() {
-        for number in queries.keys.ordered() {
-            remove(number)?.call.fail(.unavailable, "another node leads: ask again")
-        }
+        for number in queries.keys.ordered() { remove(number)?.call.sendToLeader() }
     }
 }
 

@@ -39,8 +39,7 @@ final class StaleCaches {
         _ = dispatcher.node.clock.schedule(after: .milliseconds(Self.answerMillisecondsMax)) { [weak self] in
             self?.resume(key)
         }
-        poller.timer?.cancel()
-        poller.call.respond(run.evictionTask(token: token.encoded))
+        poller.end().respond(run.evictionTask(token: token.encoded))
         return true
     }
 

@@ -16,8 +16,7 @@ extension TaskDispatcher {
     /// Commands of one workflow task whose tasks are offered to waiting workers in the same entry.
     private static let offerCountMax = 16
 
-    /// Another one for each command. That of a poll which may be passed on to the next leader begins with the id by which it is known
-    /// there.
+    /// Each command gets a new id. For a forwarded poll it begins with the poll's id, by which the next leader recognizes the poll.
     private func requestID(for poller: Poller) -> String {
         let id = node.makeRequestID()
         return poller.call.callID.isEmpty ? id : PollCopy(poller.call).text + "/" + id
@@ -65,8 +64,6 @@ extension TaskDispatcher {
         orElse: @escaping (_ isKnown: Bool) -> Void
     ) {
         offered[requestID] = .waiting(poller)
-        poller.isOffered = false
-        poller.isReclaiming = if case .reclaimTask = command { true } else { false }
         group.propose(command) { [weak self] result in
             release?()
             guard let self else { return }
@@ -79,17 +76,17 @@ extension TaskDispatcher {
             case .success: orElse(true)
             case .failure(let error):
                 if poller.call.callID.isEmpty { abandonOffer(requestID) }
-                poller.timer?.cancel()
-                poller.call.fail(error)
+                poller.end().fail(error)
                 orElse(false)
             }
         }
     }
 
-    /// The poll has got the task before, and has not heard of it. A former leader may yet find that poll dead, and give the task back:
-    /// an entry of its own makes a new token, and that without effect.
+    /// The poll has got the task before, and has not heard of it. A former leader may yet find that poll dead, and give the task back.
+    /// Reclaiming issues a new token, so returning the old one does nothing.
     /// - Parameter orElse: called when the task is over, and the poll still waits.
     func reclaim(_ token: TaskToken, for poller: Poller, orElse: @escaping () -> Void) {
+        polls.reserveForReclaim(poller)
         let requestID = requestID(for: poller)
         propose(.reclaimTask(.init(token: token, requestID: requestID)), requestID, for: poller) { isKnown in
             if isKnown { orElse() }
@@ -168,7 +165,7 @@ extension TaskDispatcher {
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
                 identity: poller.identity, requestID: requestID(for: poller), version: poller.version.text)
             offered[offer.requestID] = .waiting(poller)
-            (poller.isOffered, poller.isReclaiming, poller.isBehind) = (true, false, false)
+            poller.isBehind = false
             return offer
         }
     }
@@ -192,14 +189,14 @@ extension TaskDispatcher {
 
     // MARK: - When the entry is applied
 
-    /// Polls of other nodes, and of an earlier life of this one, are theirs.
+    /// Answers a poll that waits here; otherwise keeps the task for its retry.
     func handOut(_ token: TaskToken, _ requestID: String) {
         switch offered.removeValue(forKey: requestID) {
         case .waiting(let poller)? where poller.call.isCancelled:
             if !injectedBugs.contains(.keepsTasksOfDeadPolls) { requeue(token) }
         case .waiting(let poller)? where recentTasks.isOutdated(PollCopy(poller.call)):
             requeue(token)
-            sendToLeader(poller)
+            poller.end().sendToLeader()
         // The same entry, or one that was applied with it, may have ended the task.
         case .waiting(let poller)?:
             if !give(token, to: poller), !injectedBugs.contains(.forgetsPolls) { pollAgain(poller) }
@@ -215,7 +212,6 @@ extension TaskDispatcher {
         for queue in queues.values {
             let waiting = queue.pollers.first { $0.call.callID == poll.id && $0.call.copy >= poll.copy }
             guard let poller = waiting else { continue }
-            remove(poller)
             return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
         }
         recentTasks.add(token, of: poll, now: now)
@@ -242,7 +238,8 @@ extension TaskDispatcher {
             {
                 return true
             }
-            if poller.isReclaiming { task?.queries = [:] }
+            // A reclaimed task lacks the events since its first hand-out, so no query may travel with it.
+            if poller.state.delivery == .reclaim { task?.queries = [:] }
             // SDKs poll their own queue more while it has a backlog.
             task?.backlogCountHint = Int64(queue?.taskCount ?? 0)
             if let advice = poller.advice(now: now) { task?.pollerScalingDecision = advice }
@@ -254,15 +251,14 @@ extension TaskDispatcher {
         }
         guard let answer else { return false }
         queue?.dispatched.count(now: now)
-        if poller.isOffered { queue?.added.count(now: now) }
-        poller.timer?.cancel()
+        if poller.state.delivery == .offer { queue?.added.count(now: now) }
         if isLeading {
             // One answer has one task: the worker has not heard of the other, which a former leader handed out.
             let poll = PollCopy(poller.call)
             if let other = recentTasks.take(poll), other != token { requeue(other) }
             recentTasks.add(token, of: poll, now: now)
         }
-        poller.call.respond(answer)
+        poller.end().respond(answer)
         return true
     }
 

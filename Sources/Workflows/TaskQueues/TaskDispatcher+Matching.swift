@@ -29,7 +29,7 @@ extension TaskDispatcher {
     }
 
     private func handOut(_ entry: TaskQueue.Entry, of queue: TaskQueue) {
-        guard let poller = takePoller(of: queue) else { return }
+        guard let poller = polls.reserve(in: queue, for: .backlog) else { return }
         remove(entry.task, hasLeft: true)
         let age = group.milliseconds - entry.stored.position.dueMilliseconds
         poller.meetTask(ageMilliseconds: age, of: queue, hasBacklog: !queue.isEmpty)

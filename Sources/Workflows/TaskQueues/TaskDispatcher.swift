@@ -22,14 +22,16 @@ final class TaskDispatcher {
     /// The cluster has had no other leader, and no runs before this one.
     private(set) var isFirstLeader: Bool
     private var sweepAt: Nanoseconds = 0
-    private var pollerCount = 0
-    /// Every node knows those that have told it, and the leader all.
+    private(set) lazy var polls = Polls(
+        on: node, refusal: "polls are waiting here (node.pollCountMax): ask another node, or later"
+    ) { [unowned self] in queue($0) }
+    /// Workers that have shut down. A follower knows only its own callers.
     var endedWorkers: EndedWorkers
     /// The term in which this node leads and knows the open tasks; 0 when it does not lead.
     private var term: UInt64 = 0
     /// Workers that may get a task by a command under way, by the request ids of their polls.
     var offered: [String: OfferedPoller] = [:]
-    /// Of polls that come through other nodes, which ask again when the answer is lost, or the leader.
+    /// The tasks of forwarded polls. A node forwards a poll again when it loses the answer or the leader.
     var recentTasks = RecentTasks()
     lazy var workers = WorkerList(limits: node.limits.node)
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
@@ -75,25 +77,20 @@ final class TaskDispatcher {
 
     /// The new leader has the tasks. The workers find it by themselves.
     private func stepDown() {
-        for poller in drop(queues.values.ordered { $0.key < $1.key }) { sendToLeader(poller) }
+        for call in drop(queues.values.ordered { $0.key < $1.key }) { call.sendToLeader() }
         watched = []
         queries.failAll()
     }
 
-    /// Returns their pollers.
-    private func drop(_ old: [TaskQueue]) -> [Poller] {
+    /// Returns the calls of the polls that have waited in these queues.
+    private func drop(_ old: [TaskQueue]) -> [any ServiceCall] {
+        let calls = polls.removeAll(from: old)
         for queue in old {
             queue.timer?.cancel()
             for entry in queue.entries { remove(entry.task) }
-            pollerCount -= queue.pollers.count
             queues[queue.key] = nil
         }
-        return old.flatMap(\.pollers)
-    }
-
-    func sendToLeader(_ poller: Poller) {
-        poller.timer?.cancel()
-        poller.call.fail(.unavailable, "another node leads: ask again")
+        return calls
     }
 
     // MARK: - Tasks
@@ -123,9 +120,8 @@ final class TaskDispatcher {
             case .queriesAnswered(let index, let results): queries.answer(results, of: index)
             case .queriesTooLarge(let index): queries.failCarried(of: index)
             case .namespaceDeleted(let number):
-                for poller in drop(queues.values.filter { $0.key.namespace == number }.ordered { $0.key < $1.key }) {
-                    poller.timer?.cancel()
-                    poller.call.fail(.notFound, "the namespace has been deleted")
+                for call in drop(queues.values.filter { $0.key.namespace == number }.ordered { $0.key < $1.key }) {
+                    call.fail(.notFound, "the namespace has been deleted")
                 }
             case .updateRejected, .updateAborted, .queryAnnounced, .nexusChanged: continue
             }
@@ -223,83 +219,39 @@ final class TaskDispatcher {
     func poll(_ poller: Poller, ratePerSecond: Double? = nil) {
         guard !poller.call.isCancelled else { return }
         if let token = recentTasks.take(PollCopy(poller.call)) {
-            return reclaim(token, for: poller) { [weak self] in
-                // Its worker may have shut down meanwhile.
-                if poller.isOverdue { return poller.call.respond([]) }
-                self?.poll(poller, ratePerSecond: ratePerSecond)
-            }
+            return reclaim(token, for: poller) { [weak self] in self?.release(poller, ratePerSecond: ratePerSecond) }
         }
-        guard isLeading, !recentTasks.isOutdated(PollCopy(poller.call)) else { return sendToLeader(poller) }
-        guard pollerCount < node.limits.node.pollCountMax else {
-            return poller.call.fail(
-                .resourceExhausted,
-                "\(pollerCount) polls are waiting here (node.pollCountMax): ask another node, or later")
-        }
-        let patience = pollTime(of: poller.call)
-        poller.timer = node.clock.schedule(after: patience) { [weak self] in self?.giveUp(poller) }
-        poller.call.onCancel = { [weak self] in self?.pollerLeft(poller) }
-        let queue = queue(poller.key)
+        guard isLeading, !recentTasks.isOutdated(PollCopy(poller.call)) else { return poller.end().sendToLeader() }
+        guard let queue = polls.add(poller, onCancel: { [weak self] in self?.pollerLeft(poller) }) else { return }
         if poller.key.kind == .activity { queue.rate.set(ratePerSecond, now: now) }
-        queue.add(poller, now: now)
-        pollerCount += 1
         match(queue)
     }
 
-    /// An empty answer comes before the caller gives up, and after a minute at most.
-    func pollTime(of call: any ServiceCall) -> Nanoseconds {
-        let longest = Nanoseconds.milliseconds(node.limits.node.pollMilliseconds)
-        guard let deadline = call.deadline else { return longest }
-        let left = deadline - min(deadline, now)
-        return min(longest, max(left - min(left, .seconds(1)), left / 2))
-    }
-
-    private func giveUp(_ poller: Poller) {
-        poller.timer?.cancel()
-        poller.isOverdue = true
-        if remove(poller) { poller.call.respond([]) }
-    }
-
-    /// A worker of its own queue that goes leaves its runs to the others at once.
+    /// When the last poll of a sticky queue is cancelled, other workers get its tasks at once.
     private func pollerLeft(_ poller: Poller) {
-        poller.timer?.cancel()
-        guard remove(poller), poller.isSticky, queues[poller.key]?.pollers.isEmpty == true else { return }
+        guard polls.remove(poller), poller.isSticky, queues[poller.key]?.pollers.isEmpty == true else { return }
         abandon(poller.key)
     }
 
-    @discardableResult
-    func remove(_ poller: Poller) -> Bool {
-        guard queues[poller.key]?.remove(poller) == true else { return false }
-        pollerCount -= 1
-        return true
-    }
-
-    /// A worker for whatever comes next. Nil when tasks wait for workers, or may have to.
+    /// Reserves a poll for an offer. Returns nil when tasks wait for workers, or may have to.
     func takeFreePoller(of key: TaskQueueKey) -> Poller? {
         guard let queue = queues[key], queue.isEmpty, queue.rate.perSecond == nil,
             queue.settings?.holdsTasksBack != true
         else { return nil }
-        return takePoller(of: queue)
+        return polls.reserve(in: queue, for: .offer)
     }
 
-    func takePoller(of queue: TaskQueue) -> Poller? {
-        guard let poller = queue.takePoller() else { return nil }
-        pollerCount -= 1
-        return poller
-    }
-
-    /// The poller has not got the task that it was to get. It waits again, or is answered.
+    /// The poll has not got the task for which it was reserved. It waits again, or is answered.
     func returnToQueue(_ poller: Poller) {
         guard !poller.call.isCancelled else { return }
-        guard isLeading else { return sendToLeader(poller) }
-        // A former leader has handed it a task, as was learned while it was in no queue.
-        if let token = recentTasks.take(PollCopy(poller.call)) {
-            return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
-        }
-        guard !poller.isOverdue else { return poller.call.respond([]) }
-        // One that came for a task of an earlier poll has no timer yet.
-        guard poller.timer != nil else { return poll(poller) }
-        queue(poller.key).addFirst(poller)
-        pollerCount += 1
+        guard isLeading else { return poller.end().sendToLeader() }
+        // An entry of a former leader may have handed it a task while it was reserved.
+        guard let token = recentTasks.take(PollCopy(poller.call)) else { return release(poller) }
+        reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
+    }
+
+    private func release(_ poller: Poller, ratePerSecond: Double? = nil) {
+        if polls.release(poller) == .arriveAgain { poll(poller, ratePerSecond: ratePerSecond) }
     }
 
     func pollAgain(_ poller: Poller) {
@@ -322,15 +274,12 @@ final class TaskDispatcher {
         }
     }
 
-    /// The worker shuts down. It waits for the answers to its polls instead of cancelling them, so they are answered now.
     func endPolls(of workerKey: String, identity: String, in keys: [TaskQueueKey]) {
-        guard !workerKey.isEmpty else { return }
-        for case .waiting(let poller) in offered.values
-        where poller.workerKey == workerKey && poller.key.namespace == keys.first?.namespace { poller.isOverdue = true }
-        for queue in keys.flatMap(versions) {
-            for poller in queue.pollers where poller.workerKey == workerKey { giveUp(poller) }
-            if !queue.pollers.contains(where: { $0.identity == identity }) { queue.forgetPoller(identity) }
+        var reserved: [Poller] = []
+        for case .waiting(let poller) in offered.values where poller.key.namespace == keys.first?.namespace {
+            reserved.append(poller)
         }
+        polls.end(of: workerKey, identity: identity, in: keys.flatMap(versions), reserved: reserved)
     }
 
     // MARK: - Time

@@ -1,7 +1,6 @@
 import DequeModule
 import RaftoralBase
 import RaftoralEngine
-import RaftoralRouter
 import RaftoralTemporalMessages
 
 /// Which queue a worker polls.
@@ -68,45 +67,6 @@ enum QueuedTask: Hashable {
         case .activity(let run, let eventID): (run.rawValue ^ UInt64(bitPattern: eventID) &<< 44).mixed(seed: seed)
         case .query(let number): (~number).mixed(seed: seed)
         }
-    }
-}
-
-/// A worker that waits for a task.
-final class Poller {
-    let call: any ServiceCall
-    let key: TaskQueueKey
-    let identity: String
-    /// Names the worker's process when it shuts down; may be empty.
-    let workerKey: String
-    /// It polls the queue of its own, for runs that it has in its cache.
-    let isSticky: Bool
-    let version: WorkerVersion
-    var timer: (any ScheduledTimer)?
-    /// It has waited for as long as it wanted to, while it was about to get a task.
-    var isOverdue = false
-    /// It is to get a task that has not waited in the queue.
-    var isOffered = false
-    /// It is to get a task again. That task lacks the events since its first hand-out, so no query may travel with it.
-    var isReclaiming = false
-    /// It is an SDK's poll for workflow tasks, so its worker may have runs in a cache.
-    var mayCache = false
-    /// When it began to wait in its queue.
-    fileprivate(set) var arrival: Nanoseconds?
-    /// Its task comes from a backlog that more polls would shorten.
-    var isBehind = false
-    /// The encoded `worker_version_capabilities` of its request.
-    var capabilities: [UInt8] = []
-
-    init(
-        call: any ServiceCall, key: TaskQueueKey, identity: String, workerKey: String, isSticky: Bool,
-        version: WorkerVersion = .unversioned
-    ) {
-        self.call = call
-        self.key = isSticky ? key : key.of(version)
-        self.version = version
-        self.identity = identity
-        self.workerKey = workerKey
-        self.isSticky = isSticky
     }
 }
 
@@ -259,7 +219,6 @@ final class TaskQueue {
 
     func add(_ poller: Poller, now: Nanoseconds) {
         pollers.append(poller)
-        poller.arrival = now
         (polledAt, isSticky) = (now, poller.isSticky)
         if isSticky { stickyVersion = poller.version }
         if identities.count >= Self.identityCountMax, identities[poller.identity] == nil { return }
@@ -270,15 +229,14 @@ final class TaskQueue {
         polledAt > 0 && (!pollers.isEmpty || now() < polledAt + span)
     }
 
-    /// One that did not get the task that it was to get is the next again.
+    /// A poll whose reservation has brought no task keeps its turn.
     func addFirst(_ poller: Poller) { pollers.prepend(poller) }
 
-    /// False when it waits no more.
-    @discardableResult
-    func remove(_ poller: Poller) -> Bool {
-        guard let index = pollers.firstIndex(where: { $0 === poller }) else { return false }
+    func remove(_ poller: Poller) {
+        guard let index = pollers.firstIndex(where: { $0 === poller }) else {
+            invariantBroken("a queued poll is in its queue")
+        }
         pollers.remove(at: index)
-        return true
     }
 
     func takePoller() -> Poller? { pollers.popFirst() }

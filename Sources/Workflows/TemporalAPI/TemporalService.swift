@@ -186,7 +186,7 @@ struct TemporalService {
                     return call.respond(run.queryRejection(run.state.status))
                 }
                 if let function = run.function { return answer(call, query, of: function, run) }
-                guard dispatcher.isLeading else { return call.fail(.unavailable, "another node leads: ask again") }
+                guard dispatcher.isLeading else { return call.sendToLeader() }
                 dispatcher.queries.ask(call, query, of: run)
             }
         }

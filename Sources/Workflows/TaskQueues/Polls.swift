@@ -1,0 +1,148 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralRouter
+
+/// A worker that waits for a task.
+final class Poller {
+    let call: any ServiceCall
+    let key: TaskQueueKey
+    let identity: String
+    /// The name by which the worker's process anrefusalces its shutdown. It may be empty.
+    let workerKey: String
+    /// The worker polls its own queue, for runs that it has in its cache.
+    let isSticky: Bool
+    let version: WorkerVersion
+    fileprivate(set) var state = PollState.arrived
+    fileprivate var timer: (any ScheduledTimer)?
+    /// The time at which the poll entered its queue.
+    fileprivate(set) var arrival: Nanoseconds?
+    /// An SDK polls for workflow tasks, so the worker may have runs in a cache.
+    var mayCache = false
+    /// The poll's task comes from a backlog that more polls would shorten.
+    var isBehind = false
+    /// The encoded `worker_version_capabilities` of the request.
+    var capabilities: [UInt8] = []
+
+    init(
+        call: any ServiceCall, key: TaskQueueKey, identity: String, workerKey: String, isSticky: Bool,
+        version: WorkerVersion = .unversioned
+    ) {
+        self.call = call
+        self.key = isSticky ? key : key.of(version)
+        self.version = version
+        self.identity = identity
+        self.workerKey = workerKey
+        self.isSticky = isSticky
+    }
+
+    /// Ends a poll that is in no queue, and returns the call to answer.
+    func end() -> any ServiceCall {
+        state.answer()
+        timer?.cancel()
+        return call
+    }
+}
+
+/// Carries out the transitions of `PollState` for a set of queues: it bounds, times, queues and ends their polls.
+final class Polls {
+    private let node: NodeContext
+    private let refusal: String
+    private let queue: (TaskQueueKey) -> TaskQueue
+    private var queuedCount = 0
+
+    /// - Parameter refusal: follows the number of polls in the message for a poll that exceeds the limit.
+    init(on node: NodeContext, refusal: String, queue: @escaping (TaskQueueKey) -> TaskQueue) {
+        (self.refusal, self.node, self.queue) = (refusal, node, queue)
+    }
+
+    /// Returns the queue in which the poll waits now, or nil if the poll is refused.
+    /// - Parameter onCancel: has to call `remove`.
+    func add(_ poller: Poller, onCancel: @escaping () -> Void) -> TaskQueue? {
+        guard queuedCount < node.limits.node.pollCountMax else {
+            poller.end().fail(.resourceExhausted, "\(queuedCount) \(refusal)")
+            return nil
+        }
+        let (queue, now) = (queue(poller.key), node.clock.now)
+        let patience = min(.milliseconds(node.limits.node.pollMilliseconds), poller.call.patience(now: now) ?? .max)
+        poller.state.enqueue()
+        poller.arrival = now
+        poller.timer = node.clock.schedule(after: patience) { [weak self] in self?.expire(poller) }
+        poller.call.onCancel = onCancel
+        queue.add(poller, now: now)
+        queuedCount += 1
+        return queue
+    }
+
+    /// Reserves the poll whose turn it is. The caller has to end or release it.
+    func reserve(in queue: TaskQueue, for delivery: PollState.Delivery) -> Poller? {
+        guard let poller = queue.takePoller() else { return nil }
+        poller.state.reserve(for: delivery)
+        queuedCount -= 1
+        return poller
+    }
+
+    func reserveForReclaim(_ poller: Poller) {
+        if poller.state == .queued { dequeue(poller) }
+        poller.state.reserve(for: .reclaim)
+    }
+
+    /// Queues or answers a reserved poll that has got no task. After `arriveAgain` the caller still holds it.
+    func release(_ poller: Poller) -> PollState.Fallback {
+        let fallback = poller.state.release()
+        switch fallback {
+        case .arriveAgain: break
+        case .answerEmpty: poller.call.respond([])
+        case .requeue:
+            queue(poller.key).addFirst(poller)
+            queuedCount += 1
+        }
+        return fallback
+    }
+
+    /// Ends a queued poll without an answer. Returns false if the poll is not queued.
+    func remove(_ poller: Poller) -> Bool {
+        poller.timer?.cancel()
+        guard poller.state.leave() else { return false }
+        dequeue(poller)
+        return true
+    }
+
+    /// Ends the polls of queues that are about to be dropped, and returns the calls to answer.
+    func removeAll(from queues: [TaskQueue]) -> [any ServiceCall] {
+        queues.flatMap(\.pollers).filter(remove).map(\.call)
+    }
+
+    /// A worker that shuts down waits for the answers to its polls instead of cancelling them. Its queued polls are answered now,
+    /// and its reserved polls when their reservations end.
+    func end(of workerKey: String, identity: String, in queues: [TaskQueue], reserved: [Poller]) {
+        guard !workerKey.isEmpty else { return }
+        for poller in reserved + queues.flatMap(\.pollers) where poller.workerKey == workerKey { expire(poller) }
+        for queue in queues where !queue.pollers.contains(where: { $0.identity == identity }) {
+            queue.forgetPoller(identity)
+        }
+    }
+
+    private func expire(_ poller: Poller) {
+        poller.timer?.cancel()
+        guard poller.state.expire() else { return }
+        dequeue(poller)
+        poller.call.respond([])
+    }
+
+    private func dequeue(_ poller: Poller) {
+        queue(poller.key).remove(poller)
+        queuedCount -= 1
+    }
+}
+
+extension ServiceCall {
+    func sendToLeader() { fail(.unavailable, "another node leads: ask again") }
+
+    /// Returns how long the call may wait so that its answer arrives before its deadline, if it has one.
+    func patience(now: Nanoseconds) -> Nanoseconds? {
+        guard let deadline else { return nil }
+        let left = deadline - min(deadline, now)
+        return max(left - min(left, .seconds(1)), left / 2)
+    }
+}

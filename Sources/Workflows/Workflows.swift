@@ -18,7 +18,7 @@ package final class Workflows: GroupService {
     package let runs: Runs
     package let zones: ZoneLoader
     package let nexus: NexusDispatcher
-    let dispatcher: TaskDispatcher
+    package let dispatcher: TaskDispatcher
     let registry: WorkflowRegistry
     let ownership: RunOwnership
     private let deadlines: RunDeadlines
@@ -77,12 +77,29 @@ package final class Workflows: GroupService {
         }
     }
 
-    /// Proposes the command, and answers the call with what `response` makes of its result.
+    /// Reads a namespace in the same way. The call fails if there is none.
+    package func read(_ name: String, for call: any ServiceCall, _ body: @escaping (Namespace) -> Void) {
+        read(for: call) { $0.namespaces[name].map(body) ?? call.failForUnknownNamespace(name) }
+    }
+
+    /// Reads a run in the same way. The call fails if there is none.
+    package func read(
+        _ execution: Temporal.WorkflowExecution?, in namespace: String, for call: any ServiceCall,
+        _ body: @escaping (Execution) -> Void
+    ) {
+        guard call.accept(execution) else { return }
+        read(for: call) { [runs] _ in runs.find(execution, in: namespace, for: call, body) }
+    }
+
+    /// Proposes the command, and answers the call with what `response` makes of its result, or else with an empty message.
     package func execute(
         _ command: ExecutionCommand, in namespace: String, for call: any ServiceCall,
-        response: @escaping (ExecutionResult) -> (any WireMessage)?
+        response: ((ExecutionResult) -> (any WireMessage)?)? = nil
     ) {
-        dispatcher.propose(command, in: namespace) { call.respond(to: $0, with: response) }
+        dispatcher.propose(command, in: namespace) { result in
+            if let response { return call.respond(to: result, with: response) }
+            if call.succeeded(result) != nil { call.respond([]) }
+        }
     }
 
     /// As the other `execute`, for the commands of Raftoral's own API.

@@ -24,12 +24,12 @@ extension Execution {
         .init(
             activityID: request.workflowID, runID: state.runID,
             activityType: .init(name: request.workflowType?.name ?? ""),
-            scheduleTime: time(state.startedMilliseconds), closeTime: time(state.closedMilliseconds),
+            scheduleTime: .at(state.startedMilliseconds), closeTime: .at(state.closedMilliseconds),
             status: activityStatus, searchAttributes: request.searchAttributes ?? .init(),
             taskQueue: request.taskQueue?.name ?? "", stateTransitionCount: isRunning ? 0 : state.transitionCount,
             executionDuration: isRunning
                 ? nil : .init(milliseconds: max(0, state.closedMilliseconds - state.executionMilliseconds)),
-            executionTime: time(state.executionMilliseconds))
+            executionTime: .at(state.executionMilliseconds))
     }
 
     func activityDescription(_ asked: Temporal.DescribeActivityExecutionRequest)
@@ -77,15 +77,15 @@ extension Execution {
             scheduleToCloseTimeout: options.scheduleToCloseTimeout,
             scheduleToStartTimeout: options.scheduleToStartTimeout,
             startToCloseTimeout: options.startToCloseTimeout, heartbeatTimeout: options.heartbeatTimeout,
-            retryPolicy: options.retryPolicy, lastHeartbeatTime: time(own.heartbeatMilliseconds),
-            lastStartedTime: time(activity.startedMilliseconds), attempt: activity.attempt,
+            retryPolicy: options.retryPolicy, lastHeartbeatTime: .at(own.heartbeatMilliseconds),
+            lastStartedTime: .at(activity.startedMilliseconds), attempt: activity.attempt,
             executionDuration: listed.executionDuration, scheduleTime: listed.scheduleTime,
-            expirationTime: closeTimeout == 0 ? nil : time(activity.scheduledMilliseconds + closeTimeout),
+            expirationTime: closeTimeout == 0 ? nil : .at(activity.scheduledMilliseconds + closeTimeout),
             closeTime: listed.closeTime, lastWorkerIdentity: activity.identity,
             currentRetryInterval: isBetweenAttempts && activity.attempt > 1
                 ? .init(milliseconds: max(0, activity.attemptMilliseconds - activity.endedMilliseconds)) : nil,
-            lastAttemptCompleteTime: time(activity.endedMilliseconds),
-            nextAttemptScheduleTime: isBetweenAttempts && !activity.isQueued ? time(activity.attemptMilliseconds) : nil,
+            lastAttemptCompleteTime: .at(activity.endedMilliseconds),
+            nextAttemptScheduleTime: isBetweenAttempts && !activity.isQueued ? .at(activity.attemptMilliseconds) : nil,
             priority: options.priority ?? [], stateTransitionCount: state.transitionCount,
             searchAttributes: listed.searchAttributes, canceledReason: own.cancellation?.reason ?? "",
             totalHeartbeatCount: own.heartbeatCount,
@@ -94,8 +94,4 @@ extension Execution {
             lastDeploymentVersion: WorkerVersion(activity.version).message?.encoded() ?? [])
     }
 
-    /// Nil for 0, which stands for never.
-    private func time(_ milliseconds: Int64) -> Temporal.Timestamp? {
-        milliseconds == 0 ? nil : .init(milliseconds: milliseconds)
-    }
 }

@@ -87,24 +87,16 @@ private struct ActivityCalls {
 
     private func requestCancel(_ call: any ServiceCall, _ request: Temporal.RequestCancelActivityExecutionRequest) {
         guard accept(call, request.activityID) else { return }
-        workflows.execute(.cancelStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call) {
-            _ in
-            Temporal.RequestCancelActivityExecutionResponse()
-        }
+        workflows.execute(.cancelStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call)
     }
 
     private func terminate(_ call: any ServiceCall, _ request: Temporal.TerminateActivityExecutionRequest) {
         guard accept(call, request.activityID) else { return }
-        workflows.execute(.terminateStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call) {
-            _ in Temporal.TerminateActivityExecutionResponse()
-        }
+        workflows.execute(.terminateStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call)
     }
 
     private func delete(_ call: any ServiceCall, _ request: Temporal.DeleteActivityExecutionRequest) {
         guard accept(call, request.activityID) else { return }
-        workflows.execute(.deleteStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call) {
-            _ in
-            Temporal.DeleteActivityExecutionResponse()
-        }
+        workflows.execute(.deleteStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call)
     }
 }

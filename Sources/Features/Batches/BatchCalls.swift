@@ -55,9 +55,7 @@ struct BatchCalls {
         guard call.accept(unless: missing.map { "\($0) is not set on request." }) else { return }
         let end = ExecutionCommand.EndBatch(
             jobID: request.jobID, problem: "stopped by '\(request.identity)': \(request.reason)")
-        workflows.execute(.endBatch(end), in: request.namespaceName, for: call) { _ in
-            Temporal.StopBatchOperationResponse()
-        }
+        workflows.execute(.endBatch(end), in: request.namespaceName, for: call)
     }
 
     private func read(_ name: String, for call: any ServiceCall, _ body: @escaping (Batches, Namespace.Number) -> Void)

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
 /// A worker deployment as Temporal's API shows it.
 struct DeploymentDescription {
@@ -14,25 +15,21 @@ struct DeploymentDescription {
     /// The drainage is always up to date.
     let nowMilliseconds: Int64
 
-    private func time(_ milliseconds: Int64) -> Temporal.Timestamp? {
-        milliseconds == 0 ? nil : .init(milliseconds: milliseconds)
-    }
-
     private var routingConfig: Temporal.RoutingConfig {
         let routing = record.routing
         return .init(
             currentDeploymentVersion: record.current.message, currentVersion: record.current.legacyText,
             rampingDeploymentVersion: record.ramping?.message, rampingVersion: record.ramping?.legacyText ?? "",
-            rampingVersionPercentage: routing.percentage, currentVersionChangedTime: time(routing.currentMilliseconds),
-            rampingVersionChangedTime: time(routing.rampingMilliseconds),
-            rampingVersionPercentageChangedTime: time(routing.percentageMilliseconds), revisionNumber: routing.revision)
+            rampingVersionPercentage: routing.percentage, currentVersionChangedTime: .at(routing.currentMilliseconds),
+            rampingVersionChangedTime: .at(routing.rampingMilliseconds),
+            rampingVersionPercentageChangedTime: .at(routing.percentageMilliseconds), revisionNumber: routing.revision)
     }
 
     /// With the newest version first.
     var info: Temporal.WorkerDeploymentInfo {
         .init(
             name: record.name, versionSummaries: record.versions.reversed().map(summary),
-            createTime: time(record.createdMilliseconds), routingConfig: routingConfig,
+            createTime: .at(record.createdMilliseconds), routingConfig: routingConfig,
             lastModifierIdentity: record.modifier, managerIdentity: record.routing.manager,
             routingConfigUpdateState: .completed)
     }
@@ -40,7 +37,7 @@ struct DeploymentDescription {
     var listed: Temporal.ListWorkerDeploymentsResponse.WorkerDeploymentSummary {
         func summary(of build: String) -> Summary? { record.place(of: build).map { self.summary(record.versions[$0]) } }
         return .init(
-            name: record.name, createTime: time(record.createdMilliseconds), routingConfig: routingConfig,
+            name: record.name, createTime: .at(record.createdMilliseconds), routingConfig: routingConfig,
             latestVersionSummary: record.versions.last.map(self.summary),
             currentVersionSummary: summary(of: record.routing.currentBuildID),
             rampingVersionSummary: summary(of: record.routing.rampingBuildID))
@@ -67,18 +64,18 @@ struct DeploymentDescription {
             }
         let drainage = Temporal.VersionDrainageInfo(
             status: status == .drained ? .drained : status == .draining ? .draining : .unspecified,
-            lastChangedTime: time(version.drainageMilliseconds),
-            lastCheckedTime: time(max(nowMilliseconds, version.drainageMilliseconds)))
+            lastChangedTime: .at(version.drainageMilliseconds),
+            lastCheckedTime: .at(max(nowMilliseconds, version.drainageMilliseconds)))
         return Summary(
             version: name.text, status: status, deploymentVersion: name.message,
-            createTime: time(version.createdMilliseconds), drainageStatus: drainage.status,
+            createTime: .at(version.createdMilliseconds), drainageStatus: drainage.status,
             drainageInfo: drainage.status == .unspecified ? nil : drainage,
-            currentSinceTime: status == .current ? time(record.routing.currentMilliseconds) : nil,
-            rampingSinceTime: status == .ramping ? time(record.routing.rampingMilliseconds) : nil,
-            routingUpdateTime: time(version.routedMilliseconds),
-            firstActivationTime: time(version.firstActiveMilliseconds),
-            lastCurrentTime: time(version.lastCurrentMilliseconds),
-            lastDeactivationTime: time(version.deactivatedMilliseconds))
+            currentSinceTime: status == .current ? .at(record.routing.currentMilliseconds) : nil,
+            rampingSinceTime: status == .ramping ? .at(record.routing.rampingMilliseconds) : nil,
+            routingUpdateTime: .at(version.routedMilliseconds),
+            firstActivationTime: .at(version.firstActiveMilliseconds),
+            lastCurrentTime: .at(version.lastCurrentMilliseconds),
+            lastDeactivationTime: .at(version.deactivatedMilliseconds))
     }
 
     func info(of version: VersionRecord) -> Temporal.WorkerDeploymentVersionInfo {

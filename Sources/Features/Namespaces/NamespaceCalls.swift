@@ -121,9 +121,7 @@ struct NamespaceCalls {
             ownerEmail: request.ownerEmail,
             data: request.data,
             retentionMilliseconds: NamespaceRules.milliseconds(request.workflowExecutionRetentionPeriod) ?? 0)
-        workflows.execute(.registerNamespace(.init(record: record)), in: defaultNamespace, for: call) { _ in
-            Temporal.RegisterNamespaceResponse()
-        }
+        workflows.execute(.registerNamespace(.init(record: record)), in: defaultNamespace, for: call)
     }
 
     func updateNamespace(_ call: any ServiceCall, _ request: Temporal.UpdateNamespaceRequest) {
@@ -150,9 +148,7 @@ struct NamespaceCalls {
     }
 
     func deprecateNamespace(_ call: any ServiceCall, _ request: Temporal.DeprecateNamespaceRequest) {
-        workflows.execute(.updateNamespace(.init(deprecates: true)), in: request.namespaceName, for: call) { _ in
-            Temporal.DeprecateNamespaceResponse()
-        }
+        workflows.execute(.updateNamespace(.init(deprecates: true)), in: request.namespaceName, for: call)
     }
 
     func deleteNamespace(_ call: any ServiceCall, _ request: Temporal.DeleteNamespaceRequest) {

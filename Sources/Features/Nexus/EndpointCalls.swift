@@ -83,9 +83,7 @@ struct EndpointCalls {
 
     func deleteEndpoint(_ call: any ServiceCall, _ request: Temporal.DeleteNexusEndpointRequest) {
         guard call.accept(unless: problem(id: request.id, version: request.version)) else { return }
-        workflows.execute(.deleteEndpoint(.init(id: request.id, version: request.version)), in: "", for: call) { _ in
-            Temporal.DeleteNexusEndpointResponse()
-        }
+        workflows.execute(.deleteEndpoint(.init(id: request.id, version: request.version)), in: "", for: call)
     }
 
     private func put(

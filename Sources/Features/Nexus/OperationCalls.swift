@@ -76,24 +76,18 @@ struct OperationCalls {
     {
         guard accept(call, request.operationID) else { return }
         let command = ExecutionCommand.cancelStandaloneOperation(.init(request: request))
-        workflows.execute(command, in: request.namespaceName, for: call) { _ in
-            Temporal.RequestCancelNexusOperationExecutionResponse()
-        }
+        workflows.execute(command, in: request.namespaceName, for: call)
     }
 
     private func terminate(_ call: any ServiceCall, _ request: Temporal.TerminateNexusOperationExecutionRequest) {
         guard accept(call, request.operationID) else { return }
         let command = ExecutionCommand.terminateStandaloneOperation(.init(request: request))
-        workflows.execute(command, in: request.namespaceName, for: call) { _ in
-            Temporal.TerminateNexusOperationExecutionResponse()
-        }
+        workflows.execute(command, in: request.namespaceName, for: call)
     }
 
     private func delete(_ call: any ServiceCall, _ request: Temporal.DeleteNexusOperationExecutionRequest) {
         guard accept(call, request.operationID) else { return }
         let command = ExecutionCommand.deleteStandaloneOperation(.init(request: request))
-        workflows.execute(command, in: request.namespaceName, for: call) { _ in
-            Temporal.DeleteNexusOperationExecutionResponse()
-        }
+        workflows.execute(command, in: request.namespaceName, for: call)
     }
 }

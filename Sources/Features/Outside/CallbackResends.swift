@@ -24,12 +24,10 @@ struct CallbackResends {
         else {
             return call.fail(.invalidArgument, "page_token is not from this call: begin again without a token")
         }
-        workflows.read(for: call) { engine in
-            guard let namespace = engine.namespaces[request.namespaceName]?.number else {
-                return call.failForUnknownNamespace(request.namespaceName)
-            }
-            workflows.runs.scan(for: call) { [group = workflows.group.id] database throws(StorageError) in
-                try Self.page(request, after: LogIndex(after), in: namespace, group, database)
+        workflows.read(request.namespaceName, for: call) { namespace in
+            let (number, group) = (namespace.number, workflows.group.id)
+            workflows.runs.scan(for: call) { database throws(StorageError) in
+                try Self.page(request, after: LogIndex(after), in: number, group, database)
             } completion: { page in
                 guard let page else {
                     return call.fail(.notFound, "workflow not found for ID: \(request.workflowID.prefix(255))")

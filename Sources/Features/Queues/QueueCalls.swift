@@ -48,14 +48,11 @@ struct QueueCalls {
             request: .init(
                 taskQueue: limit.type + limit.taskQueue, updateQueueConcurrencyLimit: isPerKey ? nil : update),
             keyLimit: isPerKey ? update : nil, attribute: limit.attribute)
-        workflows.execute(.configureQueue(command), in: request.namespaceName, for: call) { _ in SetLimitResponse() }
+        workflows.execute(.configureQueue(command), in: request.namespaceName, for: call)
     }
 
     func listLimits(_ call: any ServiceCall, _ request: ListLimitsRequest) {
-        workflows.read(for: call) { engine in
-            guard let namespace = engine.namespaces[request.namespaceName] else {
-                return call.failForUnknownNamespace(request.namespaceName)
-            }
+        workflows.read(request.namespaceName, for: call) { namespace in
             let (number, limits) = (namespace.number, namespace.record.queues.flatMap(namespace.usages))
             workflows.runs.scan(for: call) { database throws(StorageError) in
                 var limits = limits

@@ -54,9 +54,7 @@ struct ScheduleCalls {
             let command = ExecutionCommand.UpdateSchedule(
                 scheduleID: request.scheduleID, requestID: request.requestID, definition: $0, policies: $1, state: $2,
                 conflictToken: request.conflictToken)
-            workflows.execute(.updateSchedule(command), in: request.namespaceName, for: call) { _ in
-                Temporal.UpdateScheduleResponse()
-            }
+            workflows.execute(.updateSchedule(command), in: request.namespaceName, for: call)
         }
     }
 

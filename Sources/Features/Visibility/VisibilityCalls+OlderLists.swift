@@ -1,6 +1,7 @@
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
 // The list calls that Temporal had before `ListWorkflowExecutions`. The Go and Java SDKs still offer them.
 extension VisibilityCalls {
@@ -54,13 +55,10 @@ extension Temporal.WorkflowExecutionFilter {
 }
 
 extension Temporal.StartTimeFilter {
-    /// The beginning of the year 1, which is how Go programs send a time that they have not set.
-    private static let unsetSeconds: Int64 = -62_135_596_800
-
     private var earliest: (Int64, Int32) { earliestTime.map { ($0.seconds, $0.nanos) } ?? (.min, 0) }
 
     private var latest: (Int64, Int32) {
-        guard let latestTime, (latestTime.seconds, latestTime.nanos) != (Self.unsetSeconds, 0) else { return (.max, 0) }
+        guard let latestTime, latestTime != .never else { return (.max, 0) }
         return (latestTime.seconds, latestTime.nanos)
     }
 

@@ -24,10 +24,7 @@ extension VisibilityCalls {
     }
 
     func listSearchAttributes(_ call: any ServiceCall, _ request: Temporal.ListSearchAttributesRequest) {
-        workflows.read(for: call) { engine in
-            guard let namespace = engine.namespaces[request.namespaceName] else {
-                return call.failForUnknownNamespace(request.namespaceName)
-            }
+        workflows.read(request.namespaceName, for: call) { namespace in
             call.respond(
                 Temporal.ListSearchAttributesResponse(
                     customAttributes: namespace.record.searchAttributes, systemAttributes: AttributeNames.system))
@@ -46,9 +43,7 @@ extension VisibilityCalls {
         guard call.accept(unless: problem) else { return }
         workflows.execute(
             .searchAttributes(.init(added: request.searchAttributes)), in: request.namespaceName, for: call
-        ) { _ in
-            Temporal.AddSearchAttributesResponse()
-        }
+        )
     }
 
     func removeSearchAttributes(_ call: any ServiceCall, _ request: Temporal.RemoveSearchAttributesRequest) {
@@ -60,8 +55,6 @@ extension VisibilityCalls {
         }
         workflows.execute(
             .searchAttributes(.init(removed: request.searchAttributes)), in: request.namespaceName, for: call
-        ) { _ in
-            Temporal.RemoveSearchAttributesResponse()
-        }
+        )
     }
 }

@@ -103,11 +103,3 @@ package struct FailingCallbacks: Sendable {
         return found
     }
 }
-
-extension Workflows {
-    /// Why this node would not send one of the callbacks; nil if it would send all.
-    package func problem(in callbacks: [Temporal.Callback]) -> String? {
-        for callback in callbacks { if let problem = callback.problem(under: node.allowedURLs) { return problem } }
-        return nil
-    }
-}

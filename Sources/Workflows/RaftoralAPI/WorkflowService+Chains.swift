@@ -88,10 +88,12 @@ extension WorkflowService {
         switch run.stage(ofUpdate: updateID, rules) {
         case .admitted, .accepted: return false
         case .unseen, .unknown: send(update, to: run, call)
-        case .completed(let encoded):
-            let outcome = UpdateOutcome(encoded)
-            call.respond(UpdateWorkflowResponse(result: outcome.value, failure: outcome.failure))
+        case .completed(let outcome): call.respond(UpdateOutcome(outcome).response)
         }
         return true
     }
+}
+
+extension UpdateOutcome {
+    var response: UpdateWorkflowResponse { UpdateWorkflowResponse(result: value, failure: failure) }
 }

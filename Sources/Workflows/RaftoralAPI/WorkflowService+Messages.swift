@@ -30,16 +30,13 @@ extension WorkflowService {
                 workflowExecution: run.execution, identity: "raftoral", reason: request.reason)
             // The run may continue as new before the command is applied.
             if run.isFunction, run.isRunning { cancel.firstExecutionRunID = run.state.firstRunID }
-            workflows.execute(.cancel(.init(request: cancel)), in: namespace, for: call) { _ in CancelWorkflowResponse()
-            }
+            execute(.cancel(.init(request: cancel)), for: call)
         }
     }
 
     func delete(_ call: any ServiceCall, _ request: DeleteWorkflowRequest) {
         find(request, call) { run in
-            workflows.execute(.delete(.init(execution: run.execution)), in: namespace, for: call) { _ in
-                DeleteWorkflowResponse()
-            }
+            execute(.delete(.init(execution: run.execution)), for: call)
         }
     }
 
@@ -102,8 +99,8 @@ extension WorkflowService {
             let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
             guard !run.isFunction else { return send(asked, to: run, call) }
             let update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: run.execution, request: asked)
-            TemporalService(workflows: workflows, namespace: namespace).awaitOutcome(call, of: update) { outcome in
-                UpdateWorkflowResponse(result: outcome.value, failure: outcome.failure)
+            TemporalService(workflows: workflows, namespace: namespace).update(call, update, by: nil) {
+                UpdateOutcome($2).response
             }
         }
     }

@@ -7,13 +7,9 @@ import RaftoralProtobuf
 import RaftoralRouter
 
 /// `raftoral.WorkflowService`. It starts Swift workflows, and finds the runs of both kinds.
-struct WorkflowService {
+struct WorkflowService: NamespaceService {
     let workflows: Workflows
-    /// That the call names.
     var namespace = defaultNamespace
-
-    var node: NodeContext { workflows.node }
-    var runs: Runs { workflows.runs }
 
     func register(on router: Router) {
         serve(Self.start, on: router)
@@ -26,15 +22,6 @@ struct WorkflowService {
         serve(Self.progress, on: router)
         serve(Self.query, on: router)
         serve(Self.update, on: router)
-    }
-
-    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    private func serve<Request: MethodRequest>(
-        _ handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, on router: Router
-    ) {
-        router.serve { [workflows] call, request in
-            handler(Self(workflows: workflows, namespace: request.namespaceName))(call, request)
-        }
     }
 
     /// Gives `body` the run, or the newest run of the workflow. The call fails when there is none.

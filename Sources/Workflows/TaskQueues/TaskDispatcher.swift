@@ -8,7 +8,7 @@ import RaftoralTemporalMessages
 ///
 /// A task is handed out by a command of the log, so that it belongs to one worker whatever becomes of the leader. A worker that
 /// has gone meanwhile never keeps it: the task goes back at once.
-final class TaskDispatcher {
+package final class TaskDispatcher {
     let node: NodeContext
     let group: any Group
     private let machine: EngineMachine

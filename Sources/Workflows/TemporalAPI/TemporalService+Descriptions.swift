@@ -4,10 +4,7 @@ import RaftoralTemporalMessages
 
 extension TemporalService {
     func describeWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DescribeWorkflowExecutionRequest) {
-        guard call.accept(request.execution) else { return }
-        workflows.read(for: call) { _ in
-            runs.find(request.execution, in: namespace, for: call) { call.respond($0.description) }
-        }
+        workflows.read(request.execution, in: namespace, for: call) { call.respond($0.description) }
     }
 }
 
@@ -64,8 +61,7 @@ extension Execution {
             workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo(
                 executionExpirationTime: executionTimeout == 0
                     ? nil : Temporal.Timestamp(milliseconds: state.chainExpiresMilliseconds),
-                runExpirationTime: state.expiresMilliseconds == 0
-                    ? .never : Temporal.Timestamp(milliseconds: state.expiresMilliseconds),
+                runExpirationTime: .at(state.expiresMilliseconds) ?? .never,
                 cancelRequested: state.isCancelRequested,
                 originalStartTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
                 resetRunID: state.resetRunID, requestIDInfos: requestIDs,
@@ -88,8 +84,13 @@ extension Execution {
 }
 
 extension Temporal.Timestamp {
-    /// The beginning of the year 1. Temporal's server sends it for a time that is not set, and Go's `IsZero` is true for it.
-    static var never: Self { Self(seconds: -62_135_596_800) }
+    /// Temporal's server sends the beginning of the year 1 for a time that is not set, and Go's `IsZero` is true for it.
+    package static var never: Self { Self(seconds: -62_135_596_800) }
+
+    /// Returns nil for 0, which the state has for a time that is not set.
+    package static func at(_ milliseconds: Int64) -> Self? {
+        milliseconds == 0 ? nil : Self(milliseconds: milliseconds)
+    }
 }
 
 extension PendingActivity {
@@ -100,9 +101,6 @@ extension PendingActivity {
     }
 
     fileprivate var info: Temporal.PendingActivityInfo {
-        func time(_ milliseconds: Int64) -> Temporal.Timestamp? {
-            milliseconds == 0 ? nil : Temporal.Timestamp(milliseconds: milliseconds)
-        }
         let isStarted = startedIndex > 0
         var options = options
         options.taskQueue?.normalName = attributes.taskQueue?.name ?? ""
@@ -112,20 +110,20 @@ extension PendingActivity {
             state: runState,
             heartbeatDetails: heartbeatDetails,
             lastHeartbeatTime: heartbeatDetails.isEmpty && heartbeatMilliseconds == startedMilliseconds
-                ? nil : time(heartbeatMilliseconds),
-            lastStartedTime: isStarted ? time(startedMilliseconds) : nil, attempt: attempt,
+                ? nil : .at(heartbeatMilliseconds),
+            lastStartedTime: isStarted ? .at(startedMilliseconds) : nil, attempt: attempt,
             maximumAttempts: attributes.retryPolicy?.maximumAttempts ?? 0,
-            scheduledTime: time(attemptMilliseconds),
-            expirationTime: close == 0 ? nil : time(scheduledMilliseconds + close), lastFailure: lastFailure,
+            scheduledTime: .at(attemptMilliseconds),
+            expirationTime: close == 0 ? nil : .at(scheduledMilliseconds + close), lastFailure: lastFailure,
             lastWorkerIdentity: identity,
             currentRetryInterval: attempt > 1 && !isStarted && pause == nil && endedMilliseconds > 0
                 ? .init(milliseconds: max(0, attemptMilliseconds - endedMilliseconds)) : nil,
-            lastAttemptCompleteTime: time(endedMilliseconds),
-            nextAttemptScheduleTime: isQueued || pause != nil ? nil : time(attemptMilliseconds), paused: pause != nil,
+            lastAttemptCompleteTime: .at(endedMilliseconds),
+            nextAttemptScheduleTime: isQueued || pause != nil ? nil : .at(attemptMilliseconds), paused: pause != nil,
             priority: attributes.priority,
             pauseInfo: pause.map {
                 Temporal.PendingActivityInfo.PauseInfo(
-                    pauseTime: time($0.milliseconds),
+                    pauseTime: .at($0.milliseconds),
                     pausedBy: .manual(.init(identity: $0.identity, reason: $0.reason)))
             }, activityOptions: options, lastWorkerDeploymentVersion: version,
             lastDeploymentVersion: WorkerVersion(version).message)

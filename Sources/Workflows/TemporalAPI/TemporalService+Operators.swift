@@ -8,12 +8,12 @@ extension TemporalService {
     func resetWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.ResetWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
         guard call.accept(unless: Validation.operations(afterReset: request.postResetOperations)) else { return }
-        guard request.postResetOperations.isEmpty || hasDeployments(call) else { return }
+        guard request.postResetOperations.isEmpty || workflows.hasDeployments(call) else { return }
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
         workflows.read(for: call) { _ in
             workflows.prepareReset(request, in: namespace, for: call) { reset in
-                workflows.execute(.reset(reset), in: namespace, for: call) { result in
+                execute(.reset(reset), for: call) { result in
                     guard case .started(_, let runID, _, _) = result else { return nil }
                     return Temporal.ResetWorkflowExecutionResponse(runID: runID)
                 }
@@ -23,34 +23,24 @@ extension TemporalService {
 
     func pauseWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.PauseWorkflowExecutionRequest) {
         guard call.accept(request.run) else { return }
-        workflows.execute(.pause(.init(request: request)), in: namespace, for: call) { _ in
-            Temporal.PauseWorkflowExecutionResponse()
-        }
+        execute(.pause(.init(request: request)), for: call)
     }
 
     func unpauseWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UnpauseWorkflowExecutionRequest) {
         guard call.accept(request.run) else { return }
-        workflows.execute(.unpause(.init(request: request)), in: namespace, for: call) { _ in
-            Temporal.UnpauseWorkflowExecutionResponse()
-        }
+        execute(.unpause(.init(request: request)), for: call)
     }
 
     func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {
-        workflows.execute(.pauseActivity(.init(request: request)), in: namespace, for: call) { _ in
-            Temporal.PauseActivityExecutionResponse()
-        }
+        execute(.pauseActivity(.init(request: request)), for: call)
     }
 
     func unpauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.UnpauseActivityExecutionRequest) {
-        workflows.execute(.unpauseActivity(.init(request: request)), in: namespace, for: call) { _ in
-            Temporal.UnpauseActivityExecutionResponse()
-        }
+        execute(.unpauseActivity(.init(request: request)), for: call)
     }
 
     func resetActivityExecution(_ call: any ServiceCall, _ request: Temporal.ResetActivityExecutionRequest) {
-        workflows.execute(.resetActivity(.init(request: request)), in: namespace, for: call) { _ in
-            Temporal.ResetActivityExecutionResponse()
-        }
+        execute(.resetActivity(.init(request: request)), for: call)
     }
 
     func updateActivityExecutionOptions(
@@ -58,7 +48,7 @@ extension TemporalService {
     ) {
         var request = request
         request.activityOptions?.shortenDurations()
-        workflows.execute(.activityOptions(.init(request: request)), in: namespace, for: call) { result in
+        execute(.activityOptions(.init(request: request)), for: call) { result in
             guard case .options(let options) = result else { return nil }
             return Temporal.UpdateActivityExecutionOptionsResponse(activityOptions: options)
         }
@@ -79,8 +69,6 @@ extension TemporalService {
                     request: .init(
                         workflowID: run.workflowID, activityID: id, runID: run.runID, identity: request.identity,
                         reason: request.reason, requestID: request.requestID)))
-        } response: { _ in
-            Temporal.PauseActivityResponse()
         }
     }
 
@@ -98,8 +86,6 @@ extension TemporalService {
                     request: .init(
                         workflowID: run.workflowID, activityID: id, runID: run.runID, jitter: request.jitter),
                     resetsAttempts: request.resetAttempts, resetsHeartbeat: request.resetHeartbeat))
-        } response: { _ in
-            Temporal.UnpauseActivityResponse()
         }
     }
 
@@ -119,8 +105,6 @@ extension TemporalService {
                         jitter: request.jitter, restoreOriginalOptions: request.restoreOriginalOptions,
                         resetHeartbeat: request.resetHeartbeat))
             )
-        } response: { _ in
-            Temporal.ResetActivityResponse()
         }
     }
 
@@ -151,17 +135,14 @@ extension TemporalService {
         _ call: any ServiceCall, _ execution: Temporal.WorkflowExecution?,
         where isMeant: @escaping (Temporal.ScheduleActivityTaskCommandAttributes) -> Bool,
         command: @escaping (Temporal.WorkflowExecution, String) -> ExecutionCommand,
-        response: @escaping (ExecutionResult) -> (any WireMessage)?
+        response: ((ExecutionResult) -> (any WireMessage)?)? = nil
     ) {
-        guard call.accept(execution) else { return }
-        workflows.read(for: call) { _ in
-            runs.find(execution, in: namespace, for: call) { run in
-                let ids = run.activities.map(\.attributes).filter(isMeant).map(\.activityID)
-                guard let last = ids.last else { return call.fail(.notFound, "the workflow has no such open activity") }
-                // The log keeps their order: when the last one is done, all are.
-                for id in ids.dropLast() { dispatcher.propose(command(run.execution, id), in: namespace) { _ in } }
-                workflows.execute(command(run.execution, last), in: namespace, for: call, response: response)
-            }
+        workflows.read(execution, in: namespace, for: call) { run in
+            let ids = run.activities.map(\.attributes).filter(isMeant).map(\.activityID)
+            guard let last = ids.last else { return call.fail(.notFound, "the workflow has no such open activity") }
+            // The log keeps their order: when the last one is done, all are.
+            for id in ids.dropLast() { dispatcher.propose(command(run.execution, id), in: namespace) { _ in } }
+            execute(command(run.execution, last), for: call, response: response)
         }
     }
 }

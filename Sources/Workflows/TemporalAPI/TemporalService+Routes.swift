@@ -61,19 +61,6 @@ extension TemporalService {
         }
     }
 
-    /// Each call gets a service for its namespace. That of the default one is made once.
-    @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
-    private func serve<Request: MethodRequest>(
-        _ handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, on router: Router
-    ) -> Route<Request> {
-        let standard = handler(Self(workflows: workflows))
-        return router.serve { [workflows] call, request in
-            let name = request.namespaceName
-            if name.isExactly(defaultNamespace) { return standard(call, request) }
-            handler(Self(workflows: workflows, namespace: name))(call, request)
-        }
-    }
-
     @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
     private func serve<Request: TaskReport>(
         report handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, isOfNexus: Bool = false,

@@ -13,21 +13,16 @@ extension TemporalService {
     private var endOfWait: Nanoseconds { node.clock.now + Self.longPoll }
 
     typealias Stage = Temporal.UpdateWorkflowExecutionLifecycleStage
-    private typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
+    typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
 
     func updateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
-        guard call.accept(request.workflowExecution), call.accept(unless: request.problem) else {
-            return
+        guard call.accept(request.workflowExecution), call.accept(unless: request.problem),
+            workflows.accept(request.callbacks, call)
+        else { return }
+        let request = prepared(request)
+        update(call, request, by: endOfWait) { run, stage, outcome in
+            run.response(to: request, stage, outcome, engine.rules)
         }
-        if acceptsCallbacks(of: request, call) { update(call, prepared(request), by: endOfWait) }
-    }
-
-    /// False: the call has failed.
-    private func acceptsCallbacks(of update: Temporal.UpdateWorkflowExecutionRequest, _ call: any ServiceCall) -> Bool {
-        let callbacks = update.request?.completionCallbacks ?? []
-        if callbacks.isEmpty || engine.rules.hasNexus { return call.accept(unless: workflows.problem(in: callbacks)) }
-        call.fail(.unavailable, "no completion callbacks before all nodes run version \(Version.text) or later")
-        return false
     }
 
     private func prepared(_ asked: Temporal.UpdateWorkflowExecutionRequest) -> Temporal.UpdateWorkflowExecutionRequest {
@@ -36,20 +31,20 @@ extension TemporalService {
         var meta = request.request?.meta ?? Temporal.Meta()
         if meta.updateID.isEmpty { meta.updateID = node.makeRequestID() }
         request.request?.meta = meta
-        request.request?.completionCallbacks = asked.request?.completionCallbacks.withLowerCaseHeaders ?? []
+        request.request?.completionCallbacks = asked.callbacks.withLowerCaseHeaders
         return request
     }
 
-    private func update(
-        _ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds
+    /// Proposes the update, and answers when it has reached the stage that the request asks for.
+    /// - Parameter end: nil waits as long as the caller does.
+    func update(
+        _ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds?,
+        _ response: @escaping StageAnswer
     ) {
-        let updateID = request.updateID
         dispatcher.propose(.update(.init(request: request)), in: namespace) { result in
             guard let result = call.succeeded(result), case .updating(let run) = result else { return }
-            awaitUpdate(updateID, of: run, until: request.wantedStage, by: end, call) { run, stage, outcome in
-                run.response(to: request, stage, outcome, engine.rules)
-            } again: {
-                update(call, request, by: end)
+            awaitUpdate(request.updateID, of: run, until: request.wantedStage, by: end, call, response) {
+                update(call, request, by: end, response)
             }
         }
     }
@@ -61,36 +56,18 @@ extension TemporalService {
         guard let updateID = request.updateRef?.updateID else {
             return call.fail(.invalidArgument, "UpdateRef is not set on request.")
         }
-        workflows.read(for: call) { _ in
-            runs.find(request.updateRef?.workflowExecution, in: namespace, for: call) { run in
-                let wanted = request.waitPolicy?.lifecycleStage ?? .unspecified
-                awaitUpdate(
-                    updateID, of: run, until: wanted == .unspecified ? .admitted : wanted, by: endOfWait,
-                    call
-                ) { run, stage, outcome in
-                    Temporal.PollWorkflowExecutionUpdateResponse(
-                        outcome: outcome, stage: stage,
-                        updateRef: Temporal.UpdateRef(workflowExecution: run.execution, updateID: updateID),
-                        propagatedNexusSerializationContext: run.nexusContext(ofUpdate: updateID, engine.rules))
-                } again: {
-                    call.fail(.notFound, "update \"\(updateID)\" not found")
-                }
-            }
-        }
-    }
-
-    /// Has the run answer an update, and waits as long as it takes.
-    func awaitOutcome(
-        _ call: any ServiceCall, of request: Temporal.UpdateWorkflowExecutionRequest,
-        _ answer: @escaping (UpdateOutcome) -> any WireMessage
-    ) {
-        let updateID = request.updateID
-        dispatcher.propose(.update(.init(request: request)), in: namespace) { result in
-            guard let result = call.succeeded(result), case .updating(let run) = result else { return }
-            awaitUpdate(updateID, of: run, until: .completed, by: nil, call) { _, _, outcome in
-                answer(UpdateOutcome(outcome))
+        workflows.read(request.updateRef?.workflowExecution, in: namespace, for: call) { run in
+            let wanted = request.waitPolicy?.lifecycleStage ?? .unspecified
+            awaitUpdate(
+                updateID, of: run, until: wanted == .unspecified ? .admitted : wanted, by: endOfWait,
+                call
+            ) { run, stage, outcome in
+                Temporal.PollWorkflowExecutionUpdateResponse(
+                    outcome: outcome, stage: stage,
+                    updateRef: Temporal.UpdateRef(workflowExecution: run.execution, updateID: updateID),
+                    propagatedNexusSerializationContext: run.nexusContext(ofUpdate: updateID, engine.rules))
             } again: {
-                awaitOutcome(call, of: request, answer)
+                call.fail(.notFound, "update \"\(updateID)\" not found")
             }
         }
     }
@@ -165,7 +142,7 @@ extension TemporalService {
         let updating = OperationCall(call, .update())
         guard OperationCall(call, .start).accept(unless: start.problemBesideUpdate(in: namespace)),
             updating.accept(unless: update.problem(beside: start, in: namespace)),
-            acceptsCallbacks(of: update, updating)
+            workflows.accept(update.callbacks, updating)
         else { return }
         startAndUpdate(call, prepared(start), prepared(update), by: endOfWait)
     }
@@ -221,6 +198,7 @@ extension Execution {
 }
 
 extension Temporal.UpdateWorkflowExecutionRequest {
+    fileprivate var callbacks: [Temporal.Callback] { request?.completionCallbacks ?? [] }
     fileprivate var updateID: String { request?.meta?.updateID ?? "" }
 
     fileprivate var wantedStage: TemporalService.Stage {

@@ -21,7 +21,7 @@ extension TemporalService {
         guard !poller.isSticky, dispatcher.isLeading,
             engine.namespaces[namespace]?.has(poller.key.name, type, in: version) != true
         else { return poll() }
-        guard hasDeployments(call) else { return }
+        guard workflows.hasDeployments(call) else { return }
         let join = JoinVersion(
             version: version.text, queue: VersionQueue(name: poller.key.name, type: type), identity: poller.identity)
         dispatcher.propose(workflows.command(.join(join), in: namespace), in: namespace) { result in
@@ -49,12 +49,6 @@ extension TemporalService {
         return false
     }
 
-    /// Nodes of release 0.2.0 would apply the entry without its versioning. False: the call has failed.
-    func hasDeployments(_ call: any ServiceCall) -> Bool {
-        if engine.rules.readsStore { return true }
-        call.fail(.unavailable, "worker deployments wait until all nodes run this release: upgrade them")
-        return false
-    }
 }
 
 extension Validation {

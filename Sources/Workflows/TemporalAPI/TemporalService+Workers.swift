@@ -49,28 +49,18 @@ extension TemporalService {
 
     func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
         guard call.accept(request.execution) else { return }
-        workflows.execute(.resetStickyQueue(.init(execution: request.execution)), in: namespace, for: call) { _ in
-            Temporal.ResetStickyTaskQueueResponse()
-        }
+        execute(.resetStickyQueue(.init(execution: request.execution)), for: call)
     }
 
     func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
         dispatcher.workers.recordLast(request.workerHeartbeat, in: namespaceNumber, now: dispatcher.now)
         let sticky = TaskQueueKey(namespaceNumber, name: request.stickyTaskQueue, kind: .workflow)
-        let types = request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
-        var keys = [sticky]
-        if types.contains(.workflow) {
-            keys.append(TaskQueueKey(namespaceNumber, name: request.taskQueue, kind: .workflow))
-        }
-        if types.contains(.activity) {
-            keys.append(TaskQueueKey(namespaceNumber, name: request.taskQueue, kind: .activity))
-        }
-        dispatcher.endPolls(of: request.workerInstanceKey, identity: request.identity, in: keys)
-        if request.taskQueueTypes.isEmpty || types.contains(.nexus) {
-            workflows.nexus.queues.endPolls(
-                of: request.workerInstanceKey, identity: request.identity,
-                in: NexusQueues.key(namespaceNumber, name: request.taskQueue))
-        }
+        let types = request.taskQueueTypes.isEmpty ? [.workflow, .activity, .nexus] : request.taskQueueTypes
+        let key = { TaskQueueKey(namespaceNumber, name: request.taskQueue, type: $0) }
+        let (worker, identity) = (request.workerInstanceKey, request.identity)
+        let keys = [Temporal.TaskQueueType.workflow, .activity].filter { types.contains($0) }.map(key)
+        dispatcher.endPolls(of: worker, identity: identity, in: [sticky] + keys)
+        if types.contains(.nexus) { workflows.nexus.queues.endPolls(of: worker, identity: identity, in: key(.nexus)) }
         dispatcher.abandon(sticky)
         call.respond(Temporal.ShutdownWorkerResponse())
     }
@@ -99,7 +89,7 @@ extension TemporalService {
         for place in completion.commands.indices { completion.commands[place].shortenDurations() }
         let command = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: completion, functions: functions(startedBy: completion.commands, call))
-        workflows.execute(.completeWorkflowTask(command), in: namespace, for: call) { result in
+        execute(.completeWorkflowTask(command), for: call) { result in
             guard case .completed(let next, let activities, let resetEventID) = result else { return nil }
             let run = engine.run(token.run)
             // They are handed out already: a worker that has gone gives them back.
@@ -121,9 +111,7 @@ extension TemporalService {
         guard let token = token(request.taskToken, call) else { return }
         var failure = request
         failure.taskToken = []
-        workflows.execute(.failWorkflowTask(.init(token: token, request: failure)), in: namespace, for: call) { _ in
-            Temporal.RespondWorkflowTaskFailedResponse()
-        }
+        execute(.failWorkflowTask(.init(token: token, request: failure)), for: call)
     }
 
     func respondQueryTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondQueryTaskCompletedRequest) {
@@ -145,108 +133,87 @@ extension TemporalService {
 
     // MARK: - Activities
 
-    func recordActivityTaskHeartbeat(
-        _ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest
-    ) {
+    func recordActivityTaskHeartbeat(_ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest) {
         guard let token = token(request.taskToken, call) else { return }
-        let heartbeat = ExecutionCommand.Heartbeat(
-            target: ActivityTarget(token: token), details: request.details, identity: request.identity)
-        workflows.execute(.heartbeat(heartbeat), in: namespace, for: call) { result in
+        record(.init(target: .init(token: token), details: request.details, identity: request.identity), for: call)
+    }
+
+    func recordActivityTaskHeartbeatById(
+        _ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatByIdRequest
+    ) {
+        record(.init(target: request.target, details: request.details, identity: request.identity), for: call)
+    }
+
+    func respondActivityTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedRequest)
+    {
+        guard let token = token(request.taskToken, call) else { return }
+        end(.init(token: token), as: .completed, request.result, by: request.identity, call)
+    }
+
+    func respondActivityTaskCompletedById(
+        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedByIdRequest
+    ) {
+        end(request.target, as: .completed, request.result, by: request.identity, call)
+    }
+
+    func respondActivityTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedRequest) {
+        guard let token = token(request.taskToken, call) else { return }
+        end(.init(token: token), as: .failed, request.failure, request.lastHeartbeatDetails, by: request.identity, call)
+    }
+
+    func respondActivityTaskFailedById(
+        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedByIdRequest
+    ) {
+        end(request.target, as: .failed, request.failure, request.lastHeartbeatDetails, by: request.identity, call)
+    }
+
+    func respondActivityTaskCanceled(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledRequest) {
+        guard let token = token(request.taskToken, call) else { return }
+        end(.init(token: token), as: .canceled, request.details, by: request.identity, call)
+    }
+
+    func respondActivityTaskCanceledById(
+        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledByIdRequest
+    ) {
+        end(request.target, as: .canceled, request.details, by: request.identity, call)
+    }
+
+    /// The responses to both forms of a heartbeat have the same fields.
+    private func record(_ heartbeat: ExecutionCommand.Heartbeat, for call: any ServiceCall) {
+        execute(.heartbeat(heartbeat), for: call) { result in
             guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else { return nil }
             return Temporal.RecordActivityTaskHeartbeatResponse(
                 cancelRequested: isCancelRequested, activityPaused: isPaused, activityReset: isReset)
         }
     }
 
-    func recordActivityTaskHeartbeatById(
-        _ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatByIdRequest
+    /// The response is empty unless a failure is too large. Both forms of that response have the same field.
+    private func end(
+        _ target: ActivityTarget, as outcome: ActivityOutcome, _ content: [UInt8], _ heartbeatDetails: [UInt8] = [],
+        by identity: String, _ call: any ServiceCall
     ) {
-        let target = ActivityTarget(
-            workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
-        let heartbeat = ExecutionCommand.Heartbeat(target: target, details: request.details, identity: request.identity)
-        workflows.execute(.heartbeat(heartbeat), in: namespace, for: call) { result in
-            guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else { return nil }
-            return Temporal.RecordActivityTaskHeartbeatByIdResponse(
-                cancelRequested: isCancelRequested, activityPaused: isPaused, activityReset: isReset)
-        }
-    }
-
-    func respondActivityTaskCompleted(
-        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedRequest
-    ) {
-        guard let token = token(request.taskToken, call) else { return }
-        let end = ExecutionCommand.EndActivity(
-            target: ActivityTarget(token: token), identity: request.identity, outcome: .completed,
-            content: request.result)
-        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
-            Temporal.RespondActivityTaskCompletedResponse()
-        }
-    }
-
-    func respondActivityTaskCompletedById(
-        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedByIdRequest
-    ) {
-        let target = ActivityTarget(
-            workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
-        let end = ExecutionCommand.EndActivity(
-            target: target, identity: request.identity, outcome: .completed, content: request.result)
-        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
-            Temporal.RespondActivityTaskCompletedByIdResponse()
-        }
-    }
-
-    func respondActivityTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedRequest) {
-        guard let token = token(request.taskToken, call) else { return }
-        let end = ExecutionCommand.EndActivity(
-            target: ActivityTarget(token: token), identity: request.identity, outcome: .failed,
-            content: request.failure,
-            heartbeatDetails: request.lastHeartbeatDetails)
-        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
-            Temporal.RespondActivityTaskFailedResponse(failures: end.replacedFailures)
-        }
-    }
-
-    func respondActivityTaskFailedById(
-        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedByIdRequest
-    ) {
-        let target = ActivityTarget(
-            workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
-        let end = ExecutionCommand.EndActivity(
-            target: target, identity: request.identity, outcome: .failed, content: request.failure,
-            heartbeatDetails: request.lastHeartbeatDetails)
-        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
-            Temporal.RespondActivityTaskFailedByIdResponse(failures: end.replacedFailures)
-        }
-    }
-
-    func respondActivityTaskCanceled(
-        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledRequest
-    ) {
-        guard let token = token(request.taskToken, call) else { return }
-        let end = ExecutionCommand.EndActivity(
-            target: ActivityTarget(token: token), identity: request.identity, outcome: .canceled,
-            content: request.details)
-        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
-            Temporal.RespondActivityTaskCanceledResponse()
-        }
-    }
-
-    func respondActivityTaskCanceledById(
-        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledByIdRequest
-    ) {
-        let target = ActivityTarget(
-            workflowID: request.workflowID, runID: request.runID, activityID: request.activityID)
-        let end = ExecutionCommand.EndActivity(
-            target: target, identity: request.identity, outcome: .canceled, content: request.details)
-        workflows.execute(.endActivity(end), in: namespace, for: call) { _ in
-            Temporal.RespondActivityTaskCanceledByIdResponse()
-        }
+        let end = ExecutionCommand.endActivity(
+            .init(
+                target: target, identity: identity, outcome: outcome, content: content,
+                heartbeatDetails: heartbeatDetails))
+        guard outcome == .failed, content.count > Validation.payloadByteCountMax else { return execute(end, for: call) }
+        let replacement = Temporal.Failure.tooLarge(content, isRetryable: false).encoded()
+        execute(end, for: call) { _ in Temporal.RespondActivityTaskFailedResponse(failures: [replacement]) }
     }
 }
 
-extension ExecutionCommand.EndActivity {
-    fileprivate var replacedFailures: [[UInt8]] {
-        content.count > Validation.payloadByteCountMax
-            ? [Temporal.Failure.tooLarge(content, isRetryable: false).encoded()] : []
-    }
+/// A report that names its activity by ids instead of a token.
+private protocol ReportByID {
+    var workflowID: String { get }
+    var runID: String { get }
+    var activityID: String { get }
 }
+
+extension ReportByID {
+    var target: ActivityTarget { ActivityTarget(workflowID: workflowID, runID: runID, activityID: activityID) }
+}
+
+extension Temporal.RecordActivityTaskHeartbeatByIdRequest: ReportByID {}
+extension Temporal.RespondActivityTaskCompletedByIdRequest: ReportByID {}
+extension Temporal.RespondActivityTaskFailedByIdRequest: ReportByID {}
+extension Temporal.RespondActivityTaskCanceledByIdRequest: ReportByID {}

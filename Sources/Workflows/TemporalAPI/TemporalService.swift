@@ -11,22 +11,15 @@ import RaftoralTemporalMessages
 ///
 /// Commands go through the log, and reads wait until this node has everything that was acknowledged before. The router has checked
 /// the namespace, and has brought the calls that need the leader to it.
-struct TemporalService {
+struct TemporalService: NamespaceService {
     let workflows: Workflows
-    /// That the call names.
     var namespace = defaultNamespace
-
-    /// One that no run has, if the namespace has just been deleted.
-    var namespaceNumber: Namespace.Number { engine.namespaces[namespace]?.number ?? .max }
-    var node: NodeContext { workflows.node }
-    var engine: ExecutionMachine { workflows.engine }
-    var runs: Runs { workflows.runs }
-    var dispatcher: TaskDispatcher { workflows.dispatcher }
 
     // MARK: - Starting
 
     func startWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.StartWorkflowExecutionRequest) {
-        guard let request = checked(request, call) else { return }
+        guard call.accept(unless: Validation.start(request)) else { return }
+        let request = prepared(request)
         execute(.init(runID: node.makeRunID(), request: request), for: call) { result in
             guard case .started(let index, let runID, let isNew, let task) = result else { return nil }
             if let task, call.isCancelled { dispatcher.proposeUntilApplied(.returnWorkflowTask(.init(token: task))) }
@@ -42,7 +35,8 @@ struct TemporalService {
     func signalWithStartWorkflowExecution(
         _ call: any ServiceCall, _ request: Temporal.SignalWithStartWorkflowExecutionRequest
     ) {
-        guard let start = checked(request.start, call) else { return }
+        guard call.accept(unless: Validation.start(request.start)) else { return }
+        let start = prepared(request.start)
         guard call.accept(unless: Validation.signal(request.signal)) else { return }
         guard request.workflowIDConflictPolicy != .fail else {
             return call.fail(
@@ -72,18 +66,14 @@ struct TemporalService {
         _ start: ExecutionCommand.Start, for call: any ServiceCall,
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
-        if !start.request.completionCallbacks.isEmpty, !engine.rules.hasNexus {
-            return call.fail(
-                .unavailable, "no completion callbacks before all nodes run version \(Version.text) or later")
-        }
-        guard call.accept(unless: workflows.problem(in: start.request.completionCallbacks)) else { return }
+        guard workflows.accept(start.request.completionCallbacks, call) else { return }
         if let zone = CronSchedule.zoneName(in: start.request.cronSchedule), engine.zones[zone] == nil {
             return workflows.zones.load(zone, for: call) { problem in
                 guard call.accept(unless: problem.map { "Invalid CronSchedule: \($0)" }) else { return }
                 propose(start, for: call, completion: completion)
             }
         }
-        guard start.request.versioningOverride.isEmpty || hasDeployments(call) else { return }
+        guard start.request.versioningOverride.isEmpty || workflows.hasDeployments(call) else { return }
         guard let start = withFunction(start, call) else { return }
         let id = start.request.workflowID
         guard engine.needsFormerRun(id, start.request.workflowIDReusePolicy) else {
@@ -113,13 +103,6 @@ struct TemporalService {
         }
     }
 
-    /// Nil: the call has failed.
-    func checked(
-        _ request: Temporal.StartWorkflowExecutionRequest, _ call: any ServiceCall
-    ) -> Temporal.StartWorkflowExecutionRequest? {
-        call.accept(unless: Validation.start(request)) ? prepared(request) : nil
-    }
-
     func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
@@ -135,7 +118,7 @@ struct TemporalService {
     func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
         guard call.accept(unless: Validation.signal(request)) else { return }
-        workflows.execute(.signal(.init(request: request)), in: namespace, for: call) { _ in
+        execute(.signal(.init(request: request)), for: call) { _ in
             var execution = request.workflowExecution ?? .init()
             if execution.runID.isEmpty {
                 execution.runID = engine.run(workflowID: execution.workflowID, in: namespaceNumber)?.state.runID ?? ""
@@ -149,25 +132,19 @@ struct TemporalService {
         _ call: any ServiceCall, _ request: Temporal.RequestCancelWorkflowExecutionRequest
     ) {
         guard call.accept(request.workflowExecution) else { return }
-        workflows.execute(.cancel(.init(request: request)), in: namespace, for: call) { _ in
-            Temporal.RequestCancelWorkflowExecutionResponse()
-        }
+        execute(.cancel(.init(request: request)), for: call)
     }
 
     func terminateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.TerminateWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
         var request = request
         if request.reason.isEmpty { request.reason = "terminated by user via frontend" }
-        workflows.execute(.terminate(.init(request: request)), in: namespace, for: call) { _ in
-            Temporal.TerminateWorkflowExecutionResponse()
-        }
+        execute(.terminate(.init(request: request)), for: call)
     }
 
     func deleteWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DeleteWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
-        workflows.execute(.delete(.init(execution: request.workflowExecution)), in: namespace, for: call) { _ in
-            Temporal.DeleteWorkflowExecutionResponse()
-        }
+        execute(.delete(.init(execution: request.workflowExecution)), for: call)
     }
 
     // MARK: - Queries
@@ -180,15 +157,13 @@ struct TemporalService {
         guard call.accept(unless: Validation.name(query.queryType, "QueryType") ?? Validation.payload(size)) else {
             return
         }
-        workflows.read(for: call) { _ in
-            runs.find(request.execution, in: namespace, for: call) { run in
-                if run.isRejected(by: request.queryRejectCondition) {
-                    return call.respond(run.queryRejection(run.state.status))
-                }
-                if let function = run.function { return answer(call, query, of: function, run) }
-                guard dispatcher.isLeading else { return call.sendToLeader() }
-                dispatcher.queries.ask(call, query, of: run)
+        workflows.read(request.execution, in: namespace, for: call) { run in
+            if run.isRejected(by: request.queryRejectCondition) {
+                return call.respond(run.queryRejection(run.state.status))
             }
+            if let function = run.function { return answer(call, query, of: function, run) }
+            guard dispatcher.isLeading else { return call.sendToLeader() }
+            dispatcher.queries.ask(call, query, of: run)
         }
     }
 
@@ -250,6 +225,28 @@ extension ServiceCall {
     package func accept(_ execution: Temporal.WorkflowExecution?) -> Bool {
         let isNamed = execution.map { !$0.workflowID.isEmpty || !$0.runID.isEmpty } ?? false
         return accept(unless: isNamed ? nil : "WorkflowId is not set on request.")
+    }
+}
+
+extension Workflows {
+    /// Returns why this node would not send one of the callbacks, or nil if it would send all.
+    package func problem(in callbacks: [Temporal.Callback]) -> String? {
+        for callback in callbacks { if let problem = callback.problem(under: node.allowedURLs) { return problem } }
+        return nil
+    }
+
+    /// Fails the call and returns false if the cluster would not send the callbacks.
+    package func accept(_ callbacks: [Temporal.Callback], _ call: any ServiceCall) -> Bool {
+        if callbacks.isEmpty || engine.rules.hasNexus { return call.accept(unless: problem(in: callbacks)) }
+        call.fail(.unavailable, "no completion callbacks before all nodes run version \(Version.text) or later")
+        return false
+    }
+
+    /// Fails the call and returns false while nodes of release 0.2.0 would apply an entry without its versioning.
+    package func hasDeployments(_ call: any ServiceCall) -> Bool {
+        if engine.rules.readsStore { return true }
+        call.fail(.unavailable, "worker deployments wait until all nodes run this release: upgrade them")
+        return false
     }
 }
 

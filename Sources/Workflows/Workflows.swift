@@ -24,6 +24,10 @@ package final class Workflows: GroupService {
     private let deadlines: RunDeadlines
     private var jobs: [any GroupService]
     private(set) weak var router: Router?
+    /// Decides by the worker's deployment options whether a poll may enter its queue, and calls `poll` when it may.
+    package var admitPoll:
+        (Poller, Temporal.TaskQueueType, _ options: [UInt8], _ namespace: String, _ poll: @escaping () -> Void) -> Void =
+            { $4() }
 
     package init(_ group: any Group, _ machine: EngineMachine, registry: WorkflowRegistry) {
         (self.group, node, self.machine, self.registry) = (group, group.node, machine, registry)
@@ -130,6 +134,13 @@ package final class Workflows: GroupService {
         guard group.leader != .none, let router else { return completion(nil) }
         let timeout = Nanoseconds.milliseconds(node.limits.node.surveyMilliseconds)
         router.call(GetPollersRequest(detailedNamespace: namespace), timeout: timeout) { completion(try? $0.get()) }
+    }
+
+    /// Answers the poll and returns true if its worker has shut down.
+    package func endsPoll(_ call: any ServiceCall, of workerKey: String, in namespace: String) -> Bool {
+        guard dispatcher.endedWorkers.contains(workerKey, in: namespace, now: node.clock.now) else { return false }
+        call.respond([])
+        return true
     }
 
     /// The newest one of a Swift workflow that this node has.

@@ -41,7 +41,7 @@ final class ReleasedLogTests: XCTestCase {
     /// Applies the entries to an empty machine. An answer may have more fields than the recorded one.
     private func differences(in entries: [RecordedEntry]) throws -> [String] {
         let features: [any Feature.Type] = [
-            NamespaceManagement.self, QueueManagement.self, StandaloneActivities.self, WorkerDeployments.self,
+            NamespaceManagement.self, QueueManagement.self, ActivityManagement.self, WorkerDeployments.self,
             Batches.self, Nexus.self, Outside.self, Schedules.self,
         ]
         // This machine has no store, so all runs must fit into its cache.

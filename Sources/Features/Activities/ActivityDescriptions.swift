@@ -93,5 +93,41 @@ extension Execution {
             executionTime: listed.executionTime, propagatedNexusSerializationContext: own.nexusContext,
             lastDeploymentVersion: WorkerVersion(activity.version).message?.encoded() ?? [])
     }
+}
 
+extension PendingActivity {
+    var runState: Temporal.PendingActivityState {
+        if cancelRequestedEventID > 0 { return .cancelRequested }
+        if startedIndex > 0 { return pause == nil ? .started : .pauseRequested }
+        return pause == nil ? .scheduled : .paused
+    }
+
+    var info: Temporal.PendingActivityInfo {
+        let isStarted = startedIndex > 0
+        var options = options
+        options.taskQueue?.normalName = attributes.taskQueue?.name ?? ""
+        let close = attributes.scheduleToCloseTimeout.milliseconds
+        return Temporal.PendingActivityInfo(
+            activityID: attributes.activityID, activityType: attributes.activityType,
+            state: runState,
+            heartbeatDetails: heartbeatDetails,
+            lastHeartbeatTime: heartbeatDetails.isEmpty && heartbeatMilliseconds == startedMilliseconds
+                ? nil : .at(heartbeatMilliseconds),
+            lastStartedTime: isStarted ? .at(startedMilliseconds) : nil, attempt: attempt,
+            maximumAttempts: attributes.retryPolicy?.maximumAttempts ?? 0,
+            scheduledTime: .at(attemptMilliseconds),
+            expirationTime: close == 0 ? nil : .at(scheduledMilliseconds + close), lastFailure: lastFailure,
+            lastWorkerIdentity: identity,
+            currentRetryInterval: attempt > 1 && !isStarted && pause == nil && endedMilliseconds > 0
+                ? .init(milliseconds: max(0, attemptMilliseconds - endedMilliseconds)) : nil,
+            lastAttemptCompleteTime: .at(endedMilliseconds),
+            nextAttemptScheduleTime: isQueued || pause != nil ? nil : .at(attemptMilliseconds), paused: pause != nil,
+            priority: attributes.priority,
+            pauseInfo: pause.map {
+                Temporal.PendingActivityInfo.PauseInfo(
+                    pauseTime: .at($0.milliseconds),
+                    pausedBy: .manual(.init(identity: $0.identity, reason: $0.reason)))
+            }, activityOptions: options, lastWorkerDeploymentVersion: version,
+            lastDeploymentVersion: WorkerVersion(version).message)
+    }
 }

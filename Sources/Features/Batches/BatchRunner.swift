@@ -162,13 +162,13 @@ private final class BatchRunner {
         self.call = call
         var hasReturned = false
         defer { hasReturned = true }
-        workflows.prepareReset(reset.request, in: namespace, for: call) { [self] reset in
+        ResetProposal(reset.request, in: namespace, for: call, workflows) { [self] reset in
             guard !call.isCancelled else { return }
             self.call = nil
             step.commands = [ExecutionCommand.reset(reset).encoded()]
             propose(step)
             if hasReturned { proposeSteps(isReset: true) }
-        }
+        }.begin()
     }
 
     private func read(_ job: BatchJob, count: Int) {

@@ -10,10 +10,54 @@ struct QueueCalls {
     let workflows: Workflows
 
     func register(on router: Router) {
+        router.serve(describeTaskQueue)
         router.serve(updateTaskQueueConfig)
         router.serve(listTaskQueuePartitions)
         router.serve(setLimit)
         router.serve(listLimits)
+    }
+
+    func describeTaskQueue(_ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest) {
+        let name = request.taskQueue?.name ?? ""
+        guard call.accept(unless: Validation.queue(name)) else { return }
+        if request.versions?.buildIDs.contains(where: { !$0.isEmpty }) == true {
+            return call.fail(
+                .unimplemented,
+                "Raftoral has no versioning by build ids: describe a version of a worker deployment instead"
+            )
+        }
+        let types =
+            request.apiMode != .enhanced
+            ? [request.taskQueueType]
+            : request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
+        let namespace = workflows.engine.namespaces[request.namespaceName]?.number ?? .max
+        let queues = types.prefix(8).map {
+            QueueDescription(TaskQueueKey(namespace, name: name, type: $0), $0, workflows)
+        }
+        workflows.countBacklogs(of: queues, for: call) { describe($0, call, request) }
+    }
+
+    private func describe(
+        _ queues: [QueueDescription], _ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest
+    ) {
+        if request.apiMode != .enhanced, let queue = queues.first {
+            return call.respond(
+                Temporal.DescribeTaskQueueResponse(
+                    pollers: queue.pollers, stats: queue.stats,
+                    taskQueueStatus: request.includeTaskQueueStatus ? queue.status : nil,
+                    versioningInfo: .init(queue.routing),
+                    config: request.reportConfig ? queue.config : nil,
+                    effectiveRateLimit: queue.rateLimit,
+                    statsByPriorityKey: request.reportStats ? queue.statsByPriority : [:]))
+        }
+        // No worker has a version by build ids, so one entry has them all.
+        var version = Temporal.TaskQueueVersionInfo(
+            taskReachability: request.reportTaskReachability ? .reachable : .unspecified)
+        for queue in queues {
+            version.typesInfo[queue.type.rawValue] = Temporal.TaskQueueTypeInfo(
+                pollers: request.reportPollers ? queue.pollers : [], stats: request.reportStats ? queue.stats : nil)
+        }
+        call.respond(Temporal.DescribeTaskQueueResponse(versionsInfo: ["": version]))
     }
 
     func updateTaskQueueConfig(_ call: any ServiceCall, _ request: Temporal.UpdateTaskQueueConfigRequest) {

@@ -19,6 +19,7 @@ struct VisibilityCalls {
     private static let pageByteCount = 1 << 20
 
     func register(on router: Router) {
+        router.serve(describeWorkflowExecution)
         router.serve(listWorkflows)
         router.serve(listWorkflowExecutions)
         router.serve(countWorkflowExecutions)

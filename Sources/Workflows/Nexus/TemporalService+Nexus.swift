@@ -12,11 +12,8 @@ extension TemporalService {
         for heartbeat in request.workerHeartbeat {
             dispatcher.workers.recordLast(heartbeat, in: namespaceNumber, now: dispatcher.now)
         }
-        let poller = Poller(
-            call: call, key: NexusQueues.key(namespaceNumber, name: request.taskQueue?.name ?? ""),
-            identity: request.identity, workerKey: request.workerInstanceKey, isSticky: false,
-            version: WorkerVersion(options: request.deploymentOptions))
-        join(poller, .nexus, request.deploymentOptions, request.workerVersionCapabilities) { queues.poll(poller) }
+        let poller = request.poller(call, .nexus, in: namespaceNumber)
+        workflows.admitPoll(poller, .nexus, request.deploymentOptions, namespace) { queues.poll(poller) }
     }
 
     func respondNexusTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondNexusTaskCompletedRequest) {

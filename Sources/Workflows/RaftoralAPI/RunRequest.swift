@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralMessages
 
 /// A request of Raftoral's own API that names a run. All names that it gives must be those of one run.
-protocol RunRequest {
+package protocol RunRequest {
     var workflowID: String { get }
     var runID: RunID? { get }
     var runUUID: String { get }

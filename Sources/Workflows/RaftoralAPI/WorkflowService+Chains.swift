@@ -1,13 +1,12 @@
 import RaftoralBase
 import RaftoralEngine
-import RaftoralMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 
 // A call for a Swift run that has continued as new is for the newest run of its chain.
 extension WorkflowService {
     /// As `find`, but gives `body` the newest run of the chain.
-    func findCurrent(
+    package func findCurrent(
         _ request: any RunRequest, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void
     ) {
         find(request, call) { follow($0, call, body) }
@@ -24,7 +23,9 @@ extension WorkflowService {
     }
 
     /// Finds another run of the workflow id in a later turn, so that a long chain neither blocks the loop nor fills the stack.
-    func find(_ runID: String, beside run: Execution, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void) {
+    package func find(
+        _ runID: String, beside run: Execution, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void
+    ) {
         _ = node.clock.schedule(after: 0) {
             guard !call.isCancelled else { return }
             runs.find(.workflow(id: run.request.workflowID, runID: runID), in: namespace, for: call, body)
@@ -44,7 +45,7 @@ extension WorkflowService {
     }
 
     /// Proposes a command for the run. If the run has continued before the command is applied, `again` gets the newest run.
-    func propose(
+    package func propose(
         _ command: ExecutionCommand, to run: Execution, _ call: any ServiceCall, again: @escaping (Execution) -> Void,
         applied: @escaping () -> Void
     ) {
@@ -58,42 +59,4 @@ extension WorkflowService {
             }
         }
     }
-
-    // MARK: - Updates
-
-    /// Has one run of the chain answer the update, however often the call is repeated.
-    func send(_ update: Temporal.Request, to run: Execution, _ call: any ServiceCall) {
-        guard !call.isCancelled else { return }
-        if run.inherits(update: update.meta?.updateID ?? "", workflows.engine.rules), let previous = run.previousRunID {
-            return find(previous, beside: run, call) { send(update, to: $0, call) }
-        }
-        propose(.update(.init(request: .init(workflowExecution: run.execution, request: update))), to: run, call) {
-            send(update, to: $0, call)
-        } applied: {
-            runs.find(.index(run.id.index), in: namespace, for: call) { run in
-                guard !answer(update, of: run, call) else { return }
-                runs.wait(for: run, followsChanges: true, call) { run, _ in answer(update, of: run, call) }
-            }
-        }
-    }
-
-    /// False: the run has not answered yet.
-    private func answer(_ update: Temporal.Request, of run: Execution, _ call: any ServiceCall) -> Bool {
-        let (updateID, rules) = (update.meta?.updateID ?? "", workflows.engine.rules)
-        let eventID = run.outcomeEventID(ofUpdate: updateID, rules)
-        guard run.history.has(eventID) else {
-            runs.withEvents(of: run, from: eventID, byteCountMax: 0, for: call) { _ = answer(update, of: run, call) }
-            return true
-        }
-        switch run.stage(ofUpdate: updateID, rules) {
-        case .admitted, .accepted: return false
-        case .unseen, .unknown: send(update, to: run, call)
-        case .completed(let outcome): call.respond(UpdateOutcome(outcome).response)
-        }
-        return true
-    }
-}
-
-extension UpdateOutcome {
-    var response: UpdateWorkflowResponse { UpdateWorkflowResponse(result: value, failure: failure) }
 }

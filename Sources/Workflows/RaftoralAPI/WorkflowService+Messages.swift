@@ -84,29 +84,8 @@ extension WorkflowService {
         }
     }
 
-    func update(_ call: any ServiceCall, _ request: UpdateWorkflowRequest) {
-        guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the update's name is empty") }
-        let texts = [request.name, request.requestID]
-        let byteCountMax = node.limits.workflow.identifierByteCountMax
-        guard texts.allSatisfy({ $0.utf8.count <= byteCountMax }) else {
-            return call.fail(
-                .invalidArgument, "the update's name and request_id may have at most \(byteCountMax) bytes")
-        }
-        guard accept(texts, request.input, call) else { return }
-        findCurrent(request, call) { run in
-            let input = Temporal.Input(name: request.name, args: run.arguments(request.input))
-            let updateID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
-            let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
-            guard !run.isFunction else { return send(asked, to: run, call) }
-            let update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: run.execution, request: asked)
-            TemporalService(workflows: workflows, namespace: namespace).update(call, update, by: nil) {
-                UpdateOutcome($2).response
-            }
-        }
-    }
-
     /// False: the call has failed.
-    func accept(_ texts: [String], _ payload: Payload?, _ call: any ServiceCall) -> Bool {
+    package func accept(_ texts: [String], _ payload: Payload?, _ call: any ServiceCall) -> Bool {
         let byteCount = texts.reduce(payload?.byteCount ?? 0) { $0 + $1.utf8.count }
         // Temporal's commands may be larger than this API allows.
         guard byteCount <= node.limits.node.commandByteCountMax else {
@@ -122,5 +101,5 @@ extension WorkflowService {
 extension Execution {
     /// Swift code always takes one value. The handler of a worker takes none for an absent one: `null` would replace the default of
     /// its parameter, or fail to decode.
-    fileprivate func arguments(_ value: Payload?) -> [UInt8] { value?.list ?? (isFunction ? Payload.null.list : []) }
+    package func arguments(_ value: Payload?) -> [UInt8] { value?.list ?? (isFunction ? Payload.null.list : []) }
 }

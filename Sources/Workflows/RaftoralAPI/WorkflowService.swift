@@ -7,9 +7,13 @@ import RaftoralProtobuf
 import RaftoralRouter
 
 /// `raftoral.WorkflowService`. It starts Swift workflows, and finds the runs of both kinds.
-struct WorkflowService: NamespaceService {
-    let workflows: Workflows
-    var namespace = defaultNamespace
+package struct WorkflowService: NamespaceService {
+    package let workflows: Workflows
+    package let namespace: String
+
+    package init(workflows: Workflows, namespace: String = defaultNamespace) {
+        (self.workflows, self.namespace) = (workflows, namespace)
+    }
 
     func register(on router: Router) {
         serve(Self.start, on: router)
@@ -21,7 +25,6 @@ struct WorkflowService: NamespaceService {
         serve(Self.cancel, on: router)
         serve(Self.progress, on: router)
         serve(Self.query, on: router)
-        serve(Self.update, on: router)
     }
 
     /// Gives `body` the run, or the newest run of the workflow. The call fails when there is none.

@@ -3,12 +3,12 @@ import RaftoralEngine
 import RaftoralRouter
 
 /// Calls that wait for something to happen in a run. Every node has its own, because each applies all changes.
-final class RunWaiters {
+package final class RunWaiters {
     /// What became of an update that has left nothing in the state.
-    struct Rejection {
-        let updateID: String
+    package struct Rejection {
+        package let updateID: String
         /// Nil: it has broken its workflow task.
-        let failure: [UInt8]?
+        package let failure: [UInt8]?
     }
 
     final class Waiter {

@@ -9,7 +9,7 @@ import RaftoralTransport
 /// Finds runs, reads their events and waits for them, for both APIs. A run is in memory, or only the state store has it.
 package final class Runs {
     /// How a call names a run.
-    enum Name: Sendable {
+    package enum Name: Sendable {
         case index(LogIndex)
         /// Without a run id: the newest run.
         case workflow(id: String, runID: String)
@@ -20,8 +20,8 @@ package final class Runs {
     private let machine: EngineMachine
     let loader: RunLoader
     let waiters = RunWaiters()
-    /// Of the histories that this node has read for resets in progress.
-    var resetByteCount = 0
+    /// The size of the histories that this node has read for resets in progress.
+    package var resetByteCount = 0
     private var storeReadCount = 0
 
     init(_ group: any Group, _ machine: EngineMachine) {
@@ -35,7 +35,9 @@ package final class Runs {
     // MARK: - Finding
 
     /// Gives `body` the run; nil when there is none. The call fails when the store cannot be read.
-    func lookUp(_ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution?) -> Void) {
+    package func lookUp(
+        _ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution?) -> Void
+    ) {
         lookUp(name, in: namespace, while: { !call.isCancelled }) { result in
             switch result {
             case .success(let run): body(run)
@@ -72,7 +74,9 @@ package final class Runs {
     }
 
     /// As `lookUp`, but the call fails when there is no such run.
-    func find(_ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution) -> Void) {
+    package func find(
+        _ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution) -> Void
+    ) {
         lookUp(name, in: namespace, for: call) { run in
             if let run { return body(run) }
             let id = if case .workflow(let id, _) = name { id } else { "" }
@@ -80,7 +84,7 @@ package final class Runs {
         }
     }
 
-    func find(
+    package func find(
         _ execution: Temporal.WorkflowExecution?, in namespace: String, for call: any ServiceCall,
         _ body: @escaping (Execution) -> Void
     ) {
@@ -112,7 +116,7 @@ package final class Runs {
     }
 
     /// Runs `body` while the run has the event in memory, and about a page of those after it, or before it.
-    func withEvents(
+    package func withEvents(
         of run: Execution, from id: Int64, byteCountMax: Int = Execution.pageByteCountMax, isBackwards: Bool = false,
         for call: any ServiceCall, _ body: @escaping () -> Void
     ) {
@@ -133,7 +137,7 @@ package final class Runs {
     }
 
     /// Runs `body` while the run has its whole history in memory.
-    func withHistory(of run: Execution, for call: any ServiceCall, _ body: @escaping () -> Void) {
+    package func withHistory(of run: Execution, for call: any ServiceCall, _ body: @escaping () -> Void) {
         guard !run.history.isWhole else { return body() }
         withEvents(of: run, from: 1, byteCountMax: .max, for: call) {
             run.history.isWhole
@@ -201,7 +205,7 @@ package final class Runs {
     /// Calls `answer` whenever the run may have changed, until it returns true.
     /// - Parameter followsChanges: false when only the end of the run concerns the caller.
     /// - Parameter timeout: after how long `action` answers the call instead.
-    func wait(
+    package func wait(
         for run: Execution, followsChanges: Bool, _ call: any ServiceCall,
         timeout: (after: Nanoseconds, action: () -> Void)? = nil,
         answer: @escaping (Execution, RunWaiters.Rejection?) -> Bool

@@ -4,15 +4,15 @@ import RaftoralEngine
 import RaftoralRouter
 
 /// A worker that waits for a task.
-final class Poller {
-    let call: any ServiceCall
-    let key: TaskQueueKey
-    let identity: String
+package final class Poller {
+    package let call: any ServiceCall
+    package let key: TaskQueueKey
+    package let identity: String
     /// The name by which the worker's process anrefusalces its shutdown. It may be empty.
-    let workerKey: String
+    package let workerKey: String
     /// The worker polls its own queue, for runs that it has in its cache.
-    let isSticky: Bool
-    let version: WorkerVersion
+    package let isSticky: Bool
+    package let version: WorkerVersion
     fileprivate(set) var state = PollState.arrived
     fileprivate var timer: (any ScheduledTimer)?
     /// The time at which the poll entered its queue.
@@ -22,7 +22,7 @@ final class Poller {
     /// The poll's task comes from a backlog that more polls would shorten.
     var isBehind = false
     /// The encoded `worker_version_capabilities` of the request.
-    var capabilities: [UInt8] = []
+    package var capabilities: [UInt8] = []
 
     init(
         call: any ServiceCall, key: TaskQueueKey, identity: String, workerKey: String, isSticky: Bool,

@@ -96,7 +96,7 @@ extension TaskDispatcher {
     // MARK: - By the command that schedules it
 
     /// Proposes the command with the workers that wait for the tasks which it may bring.
-    func propose(
+    package func propose(
         _ command: ExecutionCommand, in namespace: String = "",
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {

@@ -15,7 +15,9 @@ extension TaskDispatcher {
     private static let reportByteCountMax = 1 << 20
 
     /// The workers of a former leader may take a while to poll again.
-    var knowsPollers: Bool { isFirstLeader || now >= group.leadingSince + .milliseconds(Self.workerlessMilliseconds) }
+    package var knowsPollers: Bool {
+        isFirstLeader || now >= group.leadingSince + .milliseconds(Self.workerlessMilliseconds)
+    }
 
     func pollers(detailing namespace: Namespace.Number?) -> GetPollersResponse {
         let (span, milliseconds) = (Nanoseconds.milliseconds(Self.workerlessMilliseconds), group.milliseconds)

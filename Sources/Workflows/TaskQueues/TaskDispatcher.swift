@@ -56,7 +56,7 @@ package final class TaskDispatcher {
         machine.handOuts = []
     }
 
-    var isLeading: Bool { term > 0 }
+    package var isLeading: Bool { term > 0 }
     var engine: ExecutionMachine { machine.engine }
     var injectedBugs: NodeInjectedBugs { node.configuration.injectedBugs }
     var now: Nanoseconds { node.clock.now }

@@ -4,7 +4,7 @@ import RaftoralEngine
 import RaftoralTemporalMessages
 
 /// Which queue a worker polls.
-struct TaskQueueKey: Hashable, Comparable {
+package struct TaskQueueKey: Hashable, Comparable {
     /// The numbers are those of `QueueKind`.
     enum Kind: Int32 {
         case workflow, activity
@@ -12,7 +12,7 @@ struct TaskQueueKey: Hashable, Comparable {
         case admission = 3
     }
 
-    let namespace: Namespace.Number
+    package let namespace: Namespace.Number
     private let bytes: UTF8Key
     let kind: Kind
     /// Of the workers that poll it. The queue of one worker has none.
@@ -24,15 +24,20 @@ struct TaskQueueKey: Hashable, Comparable {
         self.kind = kind
     }
 
-    var name: String { bytes.text }
+    /// The queues of Nexus tasks are apart from all others, and have keys as those of activities.
+    package init(_ namespace: Namespace.Number, name: String, type: Temporal.TaskQueueType) {
+        self.init(namespace, name: name, kind: type == .activity || type == .nexus ? .activity : .workflow)
+    }
 
-    func of(_ version: WorkerVersion) -> Self {
+    package var name: String { bytes.text }
+
+    package func of(_ version: WorkerVersion) -> Self {
         var key = self
         key.version = version
         return key
     }
 
-    static func < (one: Self, other: Self) -> Bool {
+    package static func < (one: Self, other: Self) -> Bool {
         (one.namespace, one.bytes, one.kind.rawValue, one.version)
             < (other.namespace, other.bytes, other.kind.rawValue, other.version)
     }

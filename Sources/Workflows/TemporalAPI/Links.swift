@@ -10,7 +10,7 @@ extension Temporal.WorkflowExecution {
     }
 
     /// To the event of a request, which may have no id yet.
-    func link(toRequest requestID: String, _ type: Temporal.EventType, in namespace: String) -> Temporal.Link {
+    package func link(toRequest requestID: String, _ type: Temporal.EventType, in namespace: String) -> Temporal.Link {
         link(.requestIDRef(.init(requestID: requestID, eventType: type)), in: namespace)
     }
 
@@ -33,7 +33,7 @@ extension Execution {
     }
 
     /// For a call that has left no event.
-    func link(reason: String) -> Temporal.Link {
+    package func link(reason: String) -> Temporal.Link {
         Temporal.Link(
             variant: .workflow(
                 .init(

@@ -111,6 +111,6 @@ extension Execution {
     /// The pending task repeats one that failed, or only brings updates. Its events may never be stored.
     fileprivate var hasTransientTask: Bool { state.workflowTask?.isTransient ?? false }
 
-    /// Of the events that are stored, or will be when the pending task ends.
-    var lastingEventCount: Int64 { hasTransientTask ? history.count : visibleEventCount }
+    /// The number of events that are stored, or will be when the pending task ends.
+    package var lastingEventCount: Int64 { hasTransientTask ? history.count : visibleEventCount }
 }

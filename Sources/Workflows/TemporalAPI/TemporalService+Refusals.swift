@@ -16,7 +16,7 @@ extension TemporalService {
             if number == PollField.namespace { namespace = String(decoding: text, as: UTF8.self) }
             if number == PollField.workerInstanceKey { workerKey = String(decoding: text, as: UTF8.self) }
         }
-        if !endsPoll(call, of: workerKey, in: namespace) { call.fail(refusal.status) }
+        if !workflows.endsPoll(call, of: workerKey, in: namespace) { call.fail(refusal.status) }
     }
 
     /// Puts the reason into the history. A worker only logs it, and the task would time out without an explanation.

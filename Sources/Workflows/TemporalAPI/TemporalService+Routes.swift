@@ -27,28 +27,12 @@ extension TemporalService {
         serve(Self.requestCancelWorkflowExecution, on: router)
         serve(Self.signalWorkflowExecution, on: router)
         serve(Self.terminateWorkflowExecution, on: router)
-        serve(Self.pauseWorkflowExecution, on: router)
-        serve(Self.unpauseWorkflowExecution, on: router)
         serve(Self.deleteWorkflowExecution, on: router)
         serve(report: Self.respondNexusTaskCompleted, isOfNexus: true, on: router)
         serve(report: Self.respondNexusTaskFailed, isOfNexus: true, on: router)
         serve(report: Self.respondQueryTaskCompleted, on: router)
         serve(Self.resetStickyTaskQueue, on: router)
         serve(Self.queryWorkflow, on: router)
-        serve(Self.describeWorkflowExecution, on: router)
-        serve(Self.describeTaskQueue, on: router)
-        serve(Self.updateWorkflowExecution, on: router)
-        serve(Self.pollWorkflowExecutionUpdate, on: router)
-        serve(Self.executeMultiOperation, on: router).refuse = OperationCall.refuse
-        serve(Self.resetWorkflowExecution, on: router)
-        serve(Self.pauseActivityExecution, on: router)
-        serve(Self.unpauseActivityExecution, on: router)
-        serve(Self.resetActivityExecution, on: router)
-        serve(Self.updateActivityExecutionOptions, on: router)
-        serve(Self.pauseActivity, on: router)
-        serve(Self.unpauseActivity, on: router)
-        serve(Self.resetActivity, on: router)
-        serve(Self.updateActivityOptions, on: router)
         serve(report: Self.respondWorkflowTaskCompleted, on: router).refuse = { [unowned router] in
             failWorkflowTask($0, $1, completion: $2, router)
         }
@@ -79,26 +63,26 @@ extension TemporalService {
     }
 
     /// Every node that a poll passes ends it if its worker has shut down there.
+    @discardableResult
+    package func screenPolls<Request: PollRequest>(_ route: Route<Request>) -> Route<Request> {
+        route.screen = { call, request in
+            call.accept(unless: Validation.queue(request.taskQueue?.name ?? ""))
+                && !workflows.endsPoll(call, of: request.workerInstanceKey, in: request.namespaceName)
+        }
+        route.refuse = refusePoll
+        // A poll ends by itself, with an empty answer.
+        route.timeoutMilliseconds = nil
+        return route
+    }
+
     private func registerPolls(on router: Router) {
-        let workflowPolls = serve(Self.pollWorkflowTaskQueue, on: router)
-        workflowPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey, in: $1.namespaceName) }
-        workflowPolls.refuse = refusePoll
-        workflowPolls.abandon = {
+        screenPolls(serve(Self.pollWorkflowTaskQueue, on: router)).abandon = {
             dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollWorkflowTaskQueueResponse(decoding: $0).taskToken)
         }
-        let activityPolls = serve(Self.pollActivityTaskQueue, on: router)
-        activityPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey, in: $1.namespaceName) }
-        activityPolls.refuse = refusePoll
-        activityPolls.abandon = {
+        screenPolls(serve(Self.pollActivityTaskQueue, on: router)).abandon = {
             dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
         }
-        let nexusPolls = serve(Self.pollNexusTaskQueue, on: router)
-        nexusPolls.screen = { accept($0, pollOf: $1.taskQueue, by: $1.workerInstanceKey, in: $1.namespaceName) }
-        nexusPolls.refuse = refusePoll
-        // A poll ends by itself, with an empty answer.
-        (workflowPolls.timeoutMilliseconds, activityPolls.timeoutMilliseconds, nexusPolls.timeoutMilliseconds) = (
-            nil, nil, nil
-        )
+        screenPolls(serve(Self.pollNexusTaskQueue, on: router))
         serve(Self.shutdownWorker, on: router).screen = { _, request in
             dispatcher.endedWorkers.add(request.workerInstanceKey, in: request.namespaceName, now: node.clock.now)
             return true

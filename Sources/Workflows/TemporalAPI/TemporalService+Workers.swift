@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
 
@@ -7,44 +8,20 @@ extension TemporalService {
     // MARK: - Polls
 
     func pollWorkflowTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollWorkflowTaskQueueRequest) {
-        let name = request.taskQueue?.name ?? ""
-        let poller = Poller(
-            call: call, key: TaskQueueKey(namespaceNumber, name: name, kind: .workflow), identity: request.identity,
-            workerKey: request.workerInstanceKey, isSticky: request.taskQueue?.kind == .sticky,
-            version: WorkerVersion(options: request.deploymentOptions))
+        let poller = request.poller(call, .workflow, in: namespaceNumber)
         // SDKs name their worker or their build. A program that polls by hand would not know what to do with an eviction task.
         poller.mayCache =
             !request.workerInstanceKey.isEmpty || !request.binaryChecksum.isEmpty
             || !request.workerVersionCapabilities.isEmpty || !request.deploymentOptions.isEmpty
-        join(poller, .workflow, request.deploymentOptions, request.workerVersionCapabilities) {
-            dispatcher.poll(poller)
-        }
+        workflows.admitPoll(poller, .workflow, request.deploymentOptions, namespace) { dispatcher.poll(poller) }
     }
 
     func pollActivityTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollActivityTaskQueueRequest) {
-        let name = request.taskQueue?.name ?? ""
-        let poller = Poller(
-            call: call, key: TaskQueueKey(namespaceNumber, name: name, kind: .activity), identity: request.identity,
-            workerKey: request.workerInstanceKey, isSticky: false,
-            version: WorkerVersion(options: request.deploymentOptions))
+        let poller = request.poller(call, .activity, in: namespaceNumber)
         let rate = request.taskQueueMetadata?.maxTasksPerSecond?.value
-        join(poller, .activity, request.deploymentOptions, request.workerVersionCapabilities) {
+        workflows.admitPoll(poller, .activity, request.deploymentOptions, namespace) {
             dispatcher.poll(poller, ratePerSecond: rate)
         }
-    }
-
-    /// False: the poll has its answer.
-    func accept(_ call: any ServiceCall, pollOf queue: Temporal.TaskQueue?, by workerKey: String, in namespace: String)
-        -> Bool
-    {
-        call.accept(unless: Validation.queue(queue?.name ?? "")) && !endsPoll(call, of: workerKey, in: namespace)
-    }
-
-    /// True: the worker has shut down, and the poll has its answer.
-    func endsPoll(_ call: any ServiceCall, of workerKey: String, in namespace: String) -> Bool {
-        guard dispatcher.endedWorkers.contains(workerKey, in: namespace, now: node.clock.now) else { return false }
-        call.respond([])
-        return true
     }
 
     func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
@@ -217,3 +194,29 @@ extension Temporal.RecordActivityTaskHeartbeatByIdRequest: ReportByID {}
 extension Temporal.RespondActivityTaskCompletedByIdRequest: ReportByID {}
 extension Temporal.RespondActivityTaskFailedByIdRequest: ReportByID {}
 extension Temporal.RespondActivityTaskCanceledByIdRequest: ReportByID {}
+
+/// The polls for all kinds of tasks have these fields.
+package protocol PollRequest: MethodRequest {
+    var taskQueue: Temporal.TaskQueue? { get }
+    var identity: String { get }
+    var workerInstanceKey: String { get }
+    var deploymentOptions: [UInt8] { get }
+    var workerVersionCapabilities: [UInt8] { get }
+}
+
+extension PollRequest {
+    package func poller(_ call: any ServiceCall, _ type: Temporal.TaskQueueType, in namespace: Namespace.Number)
+        -> Poller
+    {
+        let poller = Poller(
+            call: call, key: TaskQueueKey(namespace, name: taskQueue?.name ?? "", type: type), identity: identity,
+            workerKey: workerInstanceKey, isSticky: type == .workflow && taskQueue?.kind == .sticky,
+            version: WorkerVersion(options: deploymentOptions))
+        poller.capabilities = workerVersionCapabilities
+        return poller
+    }
+}
+
+extension Temporal.PollWorkflowTaskQueueRequest: PollRequest {}
+extension Temporal.PollActivityTaskQueueRequest: PollRequest {}
+extension Temporal.PollNexusTaskQueueRequest: PollRequest {}

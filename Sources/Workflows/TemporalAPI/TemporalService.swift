@@ -11,9 +11,13 @@ import RaftoralTemporalMessages
 ///
 /// Commands go through the log, and reads wait until this node has everything that was acknowledged before. The router has checked
 /// the namespace, and has brought the calls that need the leader to it.
-struct TemporalService: NamespaceService {
-    let workflows: Workflows
-    var namespace = defaultNamespace
+package struct TemporalService: NamespaceService {
+    package let workflows: Workflows
+    package let namespace: String
+
+    package init(workflows: Workflows, namespace: String = defaultNamespace) {
+        (self.workflows, self.namespace) = (workflows, namespace)
+    }
 
     // MARK: - Starting
 
@@ -62,7 +66,7 @@ struct TemporalService: NamespaceService {
     }
 
     /// Proposes the start. Below protocol level 7 the command tells the engine about an earlier run that it has forgotten.
-    func propose(
+    package func propose(
         _ start: ExecutionCommand.Start, for call: any ServiceCall,
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
@@ -103,7 +107,7 @@ struct TemporalService: NamespaceService {
         }
     }
 
-    func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {
+    package func prepared(_ request: Temporal.StartWorkflowExecutionRequest) -> Temporal.StartWorkflowExecutionRequest {
         var request = request
         if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
         if !request.completionCallbacks.isEmpty {
@@ -191,8 +195,8 @@ extension Execution {
 }
 
 extension Temporal.StartWorkflowExecutionRequest {
-    /// To what this request has left in the run.
-    func link(to runID: String, _ run: Execution?, in namespace: String) -> Temporal.Link {
+    /// Returns a link to what this request has left in the run.
+    package func link(to runID: String, _ run: Execution?, in namespace: String) -> Temporal.Link {
         let execution = Temporal.WorkflowExecution(workflowID: workflowID, runID: runID)
         guard run?.hasAttached(requestID) == true else { return execution.startLink(in: namespace) }
         return execution.link(toRequest: requestID, .workflowExecutionOptionsUpdated, in: namespace)

@@ -1,30 +1,27 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralRouter
-import RaftoralStorage
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
-// Polls of versioned workers, and what only the leader knows of a version.
-extension TemporalService {
+// Only the leader runs this code, because only it knows the workers of a version.
+extension Workflows {
     /// The first poll of a version on a queue adds both to their deployment, and waits for that entry.
-    /// - Parameters:
-    ///   - options: `temporal.api.deployment.v1.WorkerDeploymentOptions`
-    ///   - capabilities: `temporal.api.common.v1.WorkerVersionCapabilities`
+    /// - Parameter options: `temporal.api.deployment.v1.WorkerDeploymentOptions`
     func join(
-        _ poller: Poller, _ type: Temporal.TaskQueueType, _ options: [UInt8], _ capabilities: [UInt8],
+        _ poller: Poller, _ type: Temporal.TaskQueueType, _ options: [UInt8], in namespace: String,
         then poll: @escaping () -> Void
     ) {
         let (call, version) = (poller.call, poller.version)
-        poller.capabilities = capabilities
         guard options.isEmpty || call.accept(unless: Validation.version(options: options)) else { return }
-        guard !version.isUnversioned else { return accept(unversioned: call, capabilities) ? poll() : () }
+        guard !version.isUnversioned else { return accept(unversioned: call, poller.capabilities) ? poll() : () }
         guard !poller.isSticky, dispatcher.isLeading,
             engine.namespaces[namespace]?.has(poller.key.name, type, in: version) != true
         else { return poll() }
-        guard workflows.hasDeployments(call) else { return }
+        guard hasDeployments(call) else { return }
         let join = JoinVersion(
             version: version.text, queue: VersionQueue(name: poller.key.name, type: type), identity: poller.identity)
-        dispatcher.propose(workflows.command(.join(join), in: namespace), in: namespace) { result in
+        dispatcher.propose(command(.join(join), in: namespace), in: namespace) { [self] result in
             // Workers end at FAILED_PRECONDITION, but room comes back when an old version is unused or deleted.
             if case .success(.refused(.precondition(let reason))) = result,
                 engine.namespaces[namespace]?.deployments?[version.deployment]?.place(of: version.build) == nil
@@ -37,7 +34,7 @@ extension TemporalService {
         }
     }
 
-    /// A worker that asks for versioning must not get the tasks of workers without a version. False: the call has failed.
+    /// A worker that asks for versioning must not get the tasks of workers without a version. Returns false if the call has failed.
     private func accept(unversioned call: any ServiceCall, _ capabilities: [UInt8]) -> Bool {
         guard !capabilities.isEmpty,
             (try? Temporal.WorkerVersionCapabilities(decoding: capabilities))?.useVersioning == true
@@ -49,20 +46,8 @@ extension TemporalService {
         return false
     }
 
-}
-
-extension Validation {
-    fileprivate static func version(options: [UInt8]) -> String? {
-        guard let options = try? Temporal.WorkerDeploymentOptions(decoding: options),
-            options.workerVersioningMode == .versioned
-        else { return nil }
-        return version(deployment: options.deploymentName, build: options.buildID)
-    }
-}
-
-extension Workflows {
-    /// On the leader. Names the versions that a new one may replace, if the deployment is full.
-    package func command(_ action: ExecutionCommand.Deployment.Action, in name: String) -> ExecutionCommand {
+    /// The command names the versions that a new one may replace, if the deployment is full.
+    func command(_ action: ExecutionCommand.Deployment.Action, in name: String) -> ExecutionCommand {
         guard let record = engine.namespaces[name]?.deployments?[action.deploymentName],
             record.versions.count >= Deployments.versionCountMax
         else { return .deployment(.init(action: action)) }
@@ -70,18 +55,15 @@ extension Workflows {
         return .deployment(.init(action: action, unpolledBuildIDs: unpolled.map(\.buildID)))
     }
 
-    /// On the leader. A new one does not know the workers before they have polled again.
-    package func mayHaveWorkers(_ version: VersionRecord, of deployment: DeploymentRecord) -> Bool {
-        version.queues.contains { queue in
-            let key = TaskQueueKey(queue, version, deployment)
-            let workers = queue.type == .nexus ? nexus.queues.queues[key]?.workers : dispatcher.queues[key]
-            return !dispatcher.knowsPollers
-                || workers?.isPolled(within: TaskDispatcher.pollerMemory, now: dispatcher.now) == true
+    /// A new leader does not know the workers before they have polled again.
+    func mayHaveWorkers(_ version: VersionRecord, of deployment: DeploymentRecord) -> Bool {
+        version.queues.contains {
+            !dispatcher.knowsPollers || hasWorkers(TaskQueueKey($0, version, deployment), $0.type)
         }
     }
 
-    /// On the leader. The queues with the figures of those tasks that go to the version.
-    package func describe(
+    /// Describes the queues with the figures of those tasks that go to the version.
+    func describe(
         _ queues: [VersionQueue], of version: VersionRecord, _ deployment: DeploymentRecord, for call: any ServiceCall,
         completion: @escaping ([Temporal.DescribeWorkerDeploymentVersionResponse.VersionTaskQueue]) -> Void
     ) {
@@ -92,17 +74,13 @@ extension Workflows {
             completion(
                 described.map {
                     .init(
-                        name: $0.queue.key.name, type: $0.type, stats: $0.stats, statsByPriorityKey: $0.statsByPriority)
+                        name: $0.name, type: $0.type, stats: $0.stats, statsByPriorityKey: $0.statsByPriority)
                 })
         }
     }
 }
 
 extension TaskQueueKey {
-    /// The queues of Nexus tasks are apart from all others, and have keys as those of activities.
-    init(_ namespace: Namespace.Number, name: String, type: Temporal.TaskQueueType) {
-        self.init(namespace, name: name, kind: type == .activity || type == .nexus ? .activity : .workflow)
-    }
 
     fileprivate init(_ queue: VersionQueue, _ version: VersionRecord, _ deployment: DeploymentRecord) {
         self = TaskQueueKey(deployment.namespace, name: queue.name, type: queue.type)
@@ -115,8 +93,17 @@ extension Temporal.TaskQueueVersioningInfo {
         let routing = routing ?? QueueRouting()
         self.init(
             currentVersion: routing.current.legacyText,
-            updateTime: routing.changedMilliseconds == 0 ? .never : .init(milliseconds: routing.changedMilliseconds),
+            updateTime: .at(routing.changedMilliseconds) ?? .never,
             currentDeploymentVersion: routing.current.message, rampingDeploymentVersion: routing.ramping?.message,
             rampingVersion: routing.ramping?.legacyText ?? "", rampingVersionPercentage: routing.percentage)
+    }
+}
+
+extension Validation {
+    fileprivate static func version(options: [UInt8]) -> String? {
+        guard let options = try? Temporal.WorkerDeploymentOptions(decoding: options),
+            options.workerVersioningMode == .versioned
+        else { return nil }
+        return version(deployment: options.deploymentName, build: options.buildID)
     }
 }

@@ -4,12 +4,13 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-/// The calls for activities without a workflow. The engine has them as runs of a kind of their own.
-package final class StandaloneActivities: Feature {
+/// Serves the controls of all activities, and the calls for standalone activities, which the engine has as runs of their own kind.
+package final class ActivityManagement: Feature {
     package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
 
     package static func start(in workflows: Workflows, _ router: Router) {
         ActivityCalls(workflows: workflows).register(on: router)
+        ActivityControls(workflows: workflows).register(on: router)
     }
 }
 

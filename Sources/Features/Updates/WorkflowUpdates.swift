@@ -2,18 +2,39 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralProtobuf
 import RaftoralRouter
+import RaftoralStorage
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
-// Updates: proposed like a signal, and then waited for until a worker has accepted or answered them.
-extension TemporalService {
+/// Serves the updates of both APIs. An update is part of its run.
+package final class WorkflowUpdates: Feature {
+    package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
+
+    package static func start(in workflows: Workflows, _ router: Router) {
+        UpdateCalls(workflows: workflows).register(on: router)
+        WorkflowService(workflows: workflows).serve(WorkflowService.update, on: router)
+    }
+}
+
+/// Proposes an update like a signal, and then waits until a worker has accepted or answered it.
+struct UpdateCalls: NamespaceService {
+    let workflows: Workflows
+    var namespace = defaultNamespace
+
     /// After this time callers hear how far the update has come, and ask again.
     private static let longPoll = Nanoseconds.seconds(20)
 
-    /// For a call that arrives now. The time does not begin again when the update moves on to another run.
+    /// A call that arrives now waits until then. The time does not begin again when the update moves on to another run.
     private var endOfWait: Nanoseconds { node.clock.now + Self.longPoll }
 
     typealias Stage = Temporal.UpdateWorkflowExecutionLifecycleStage
     typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
+
+    func register(on router: Router) {
+        serve(Self.updateWorkflowExecution, on: router)
+        serve(Self.pollWorkflowExecutionUpdate, on: router)
+        serve(Self.executeMultiOperation, on: router).refuse = OperationCall.refuse
+    }
 
     func updateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution), call.accept(unless: request.problem),
@@ -52,10 +73,7 @@ extension TemporalService {
     func pollWorkflowExecutionUpdate(
         _ call: any ServiceCall, _ request: Temporal.PollWorkflowExecutionUpdateRequest
     ) {
-        guard call.accept(request.updateRef?.workflowExecution) else { return }
-        guard let updateID = request.updateRef?.updateID else {
-            return call.fail(.invalidArgument, "UpdateRef is not set on request.")
-        }
+        let updateID = request.updateRef?.updateID ?? ""
         workflows.read(request.updateRef?.workflowExecution, in: namespace, for: call) { run in
             let wanted = request.waitPolicy?.lifecycleStage ?? .unspecified
             awaitUpdate(
@@ -127,13 +145,15 @@ extension TemporalService {
         runs.wait(for: run, followsChanges: true, call, timeout: timeout, answer: answer)
     }
 
-    /// Whether another run of its chain has followed it.
+    /// Returns whether another run of the chain has followed this one.
     private func isContinued(_ run: Execution) -> Bool {
         let newest = engine.run(workflowID: run.request.workflowID, in: run.state.namespace)
         return newest?.id != run.id && newest?.state.firstRunID == run.state.firstRunID
     }
 
     // MARK: - A start with an update
+
+    private var starts: TemporalService { TemporalService(workflows: workflows, namespace: namespace) }
 
     func executeMultiOperation(_ call: any ServiceCall, _ request: Temporal.ExecuteMultiOperationRequest) {
         guard request.operations.count == 2, case .startWorkflow(let start)? = request.operations[0].operation,
@@ -144,7 +164,7 @@ extension TemporalService {
             updating.accept(unless: update.problem(beside: start, in: namespace)),
             workflows.accept(update.callbacks, updating)
         else { return }
-        startAndUpdate(call, prepared(start), prepared(update), by: endOfWait)
+        startAndUpdate(call, starts.prepared(start), prepared(update), by: endOfWait)
     }
 
     private func startAndUpdate(
@@ -152,7 +172,7 @@ extension TemporalService {
         _ update: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds
     ) {
         let command = ExecutionCommand.Start(runID: node.makeRunID(), request: start, update: update)
-        propose(command, for: OperationCall(call, .start)) { result in
+        starts.propose(command, for: OperationCall(call, .start)) { result in
             if case .success(.refused(let rejection)) = result {
                 switch rejection {
                 case .alreadyStarted, .alreadyEnded, .invalid: return rejection.fail(OperationCall(call, .start))
@@ -182,7 +202,7 @@ extension TemporalService {
 
 extension Execution {
     fileprivate func response(
-        to request: Temporal.UpdateWorkflowExecutionRequest, _ stage: TemporalService.Stage, _ outcome: [UInt8],
+        to request: Temporal.UpdateWorkflowExecutionRequest, _ stage: UpdateCalls.Stage, _ outcome: [UInt8],
         _ rules: Rules
     ) -> Temporal.UpdateWorkflowExecutionResponse {
         let isRejected = self.stage(ofUpdate: request.updateID, rules) == .unknown
@@ -201,7 +221,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
     fileprivate var callbacks: [Temporal.Callback] { request?.completionCallbacks ?? [] }
     fileprivate var updateID: String { request?.meta?.updateID ?? "" }
 
-    fileprivate var wantedStage: TemporalService.Stage {
+    fileprivate var wantedStage: UpdateCalls.Stage {
         let stage = waitPolicy?.lifecycleStage ?? .unspecified
         return stage == .unspecified ? .completed : stage
     }

@@ -2,38 +2,43 @@ import RaftoralEngine
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
 /// A reset on its way into the log. The ended runs that have continued the one to reset may be any number, so what the reset needs of
 /// them travels with it, or ahead of it in pieces. Below protocol level 7 so do all runs that the engine has forgotten.
 final class ResetProposal {
     private var reset: ExecutionCommand.Reset
     private let call: any ServiceCall
-    private let service: TemporalService
+    private let workflows: Workflows
+    private let namespace: String
     private let completion: (ExecutionCommand.Reset) -> Void
-    /// Of the histories that were collected.
+    /// The size of the histories that were collected.
     private var byteCount = 0 {
-        didSet { service.runs.resetByteCount += byteCount - oldValue }
+        didSet { workflows.runs.resetByteCount += byteCount - oldValue }
     }
 
-    /// Leaves room in a command for the request.
+    /// A piece leaves room in its command for the request.
     private var pieceByteCount: Int {
-        let limits = service.node.limits.node
+        let limits = workflows.node.limits.node
         return max(1, min(limits.resetPieceByteCount, limits.commandByteCountMax / 2))
     }
 
-    fileprivate init(
-        _ reset: ExecutionCommand.Reset, for call: any ServiceCall, _ service: TemporalService,
+    /// - Parameter completion: proposes the command. It is not called if the call fails.
+    init(
+        _ request: Temporal.ResetWorkflowExecutionRequest, in namespace: String, for call: any ServiceCall,
+        _ workflows: Workflows,
         completion: @escaping (ExecutionCommand.Reset) -> Void
     ) {
-        (self.reset, self.call, self.service, self.completion) = (reset, call, service, completion)
+        reset = .init(runID: workflows.node.makeRunID(), request: request)
+        (self.namespace, self.call, self.workflows, self.completion) = (namespace, call, workflows, completion)
     }
 
-    deinit { service.runs.resetByteCount -= byteCount }
+    deinit { workflows.runs.resetByteCount -= byteCount }
 
     /// Goes through the run, its open children, and the runs that have continued it as new. Then proposes.
-    fileprivate func begin() {
-        service.runs.find(reset.request.workflowExecution, in: service.namespace, for: call) { [self] base in
-            guard service.engine.rules.readsStore else { return collect(base, isBase: true) }
+    func begin() {
+        workflows.runs.find(reset.request.workflowExecution, in: namespace, for: call) { [self] base in
+            guard workflows.engine.rules.readsStore else { return collect(base, isBase: true) }
             findChildren(of: base) { [self] in
                 guard base.continuedRunID != nil else { return finish() }
                 reset.request.workflowExecution = base.execution
@@ -44,12 +49,12 @@ final class ResetProposal {
 
     /// The entry must not follow the chain of a child, which may have any length.
     private func findChildren(of base: Execution, completion: @escaping () -> Void) {
-        guard service.engine.rules.boundsEntries else { return completion() }
-        service.runs.withHistory(of: base, for: call) { [self] in
+        guard workflows.engine.rules.boundsEntries else { return completion() }
+        workflows.runs.withHistory(of: base, for: call) { [self] in
             let children = base.openChildren(before: reset.request.workflowTaskFinishEventID)
             guard !children.isEmpty else { return completion() }
             let chains = chains(beside: base)
-            service.runs.scan(for: call) { database throws(StorageError) in
+            workflows.runs.scan(for: call) { database throws(StorageError) in
                 try children.map { child throws(StorageError) in try chains.lastRunID(of: child, in: database) }
             } completion: { [self] lastIDs in
                 for (child, lastID) in zip(children, lastIDs) where lastID != child.runID {
@@ -65,18 +70,18 @@ final class ResetProposal {
 
     private func chains(beside run: Execution) -> StoredChains {
         StoredChains(
-            namespace: run.state.namespace, expiry: run.space?.expiry(at: service.engine.newestMilliseconds) ?? 0)
+            namespace: run.state.namespace, expiry: run.space?.expiry(at: workflows.engine.newestMilliseconds) ?? 0)
     }
 
     private func collect(after former: Execution) {
         guard !call.isCancelled else { return }
         let id = former.request.workflowID
         guard let next = former.continuedRunID else { return propose(upTo: nil) }
-        guard service.engine.rules.resetsSkipDeletedRuns else { return collect(.init(workflowID: id, runID: next)) }
-        service.runs.lookUp(.workflow(id: id, runID: next), in: service.namespace, for: call) { [self] run in
+        guard workflows.engine.rules.resetsSkipDeletedRuns else { return collect(.init(workflowID: id, runID: next)) }
+        workflows.runs.lookUp(.workflow(id: id, runID: next), in: namespace, for: call) { [self] run in
             if let run { return collect(run, isBase: false) }
             let (chains, state) = (chains(beside: former), former.state)
-            service.runs.scan(for: call) { database throws(StorageError) in
+            workflows.runs.scan(for: call) { database throws(StorageError) in
                 try chains.runID(after: state, in: database)
             } completion: { [self] later in
                 if let later { collect(.init(workflowID: id, runID: later)) } else { propose(upTo: nil) }
@@ -86,16 +91,16 @@ final class ResetProposal {
 
     private func collect(_ execution: Temporal.WorkflowExecution?) {
         guard !call.isCancelled else { return }
-        service.runs.find(execution, in: service.namespace, for: call) { [self] in collect($0, isBase: false) }
+        workflows.runs.find(execution, in: namespace, for: call) { [self] in collect($0, isBase: false) }
     }
 
     private func collect(_ run: Execution, isBase: Bool) {
-        guard service.engine.rules.readsStore ? run.continuedRunID != nil : run.isForgotten else {
+        guard workflows.engine.rules.readsStore ? run.continuedRunID != nil : run.isForgotten else {
             reset.nextRunID = run.state.runID
             return propose(upTo: run.execution)
         }
         reset.nextRunID = ""
-        service.runs.withHistory(of: run, for: call) { [self] in add(run, isBase: isBase) }
+        workflows.runs.withHistory(of: run, for: call) { [self] in add(run, isBase: isBase) }
     }
 
     private func add(_ run: Execution, isBase: Bool) {
@@ -109,11 +114,11 @@ final class ResetProposal {
                 "workflow '\(run.request.workflowID)' cannot be reset: its history and the signals and updates of its "
                     + "later runs have more than \(ResetPieces.byteCountMax) bytes. Reset a later run")
         }
-        guard service.runs.resetByteCount <= ResetPieces.byteCountMax else {
+        guard workflows.runs.resetByteCount <= ResetPieces.byteCountMax else {
             return ExecutionRejection.tooManyResets.fail(call)
         }
-        // On a later turn: a long chain that is all in memory would exhaust the stack.
-        _ = service.node.clock.schedule(after: 0) { [self] in collect(after: run) }
+        // The next run is read on a later turn, because a long chain that is all in memory would exhaust the stack.
+        _ = workflows.node.clock.schedule(after: 0) { [self] in collect(after: run) }
     }
 
     /// - Parameter remembered: the next run of the chain. It may end, or be forgotten, while the pieces are on their way.
@@ -125,30 +130,18 @@ final class ResetProposal {
         proposePieces(bytes[...]) { [self] in remembered == nil ? finish() : collect(remembered) }
     }
 
-    /// One after the other: proposals that are repeated for a new leader may change their order.
+    /// Proposes one piece at a time, because proposals that are repeated for a new leader may change their order.
     private func proposePieces(_ rest: ArraySlice<UInt8>, completion: @escaping () -> Void) {
         guard !call.isCancelled else { return }
         guard !rest.isEmpty else { return completion() }
         let piece = ExecutionCommand.ResetPiece(
             runID: reset.runID, offset: reset.pieceByteCount, content: Array(rest.prefix(pieceByteCount)))
         reset.pieceByteCount += UInt64(piece.content.count)
-        service.dispatcher.propose(.resetPiece(piece)) { [self] result in
+        workflows.dispatcher.propose(.resetPiece(piece)) { [self] result in
             guard call.succeeded(result) != nil else { return }
             proposePieces(rest.dropFirst(pieceByteCount), completion: completion)
         }
     }
 
     private func finish() { completion(reset) }
-}
-
-extension Workflows {
-    /// - Parameter completion: proposes the command. It is not called if the call fails.
-    package func prepareReset(
-        _ request: Temporal.ResetWorkflowExecutionRequest, in namespace: String, for call: any ServiceCall,
-        completion: @escaping (ExecutionCommand.Reset) -> Void
-    ) {
-        let service = TemporalService(workflows: self, namespace: namespace)
-        ResetProposal(.init(runID: node.makeRunID(), request: request), for: call, service, completion: completion)
-            .begin()
-    }
 }

@@ -8,13 +8,13 @@ struct StoredChains: Sendable {
     /// Runs that ended before this time have expired.
     let expiry: Int64
 
-    /// The last run of the chain that began with `first`. Nil: it has expired, or was deleted.
+    /// Returns the last run of the chain that began with `first`, or nil if it has expired or was deleted.
     func lastRunID(of first: Temporal.WorkflowExecution, in database: StateDatabase) throws(StorageError) -> String? {
         let last = try find(first.workflowID, endedFrom: expiry, "DESC", in: database) { $0.firstRunID == first.runID }
         return last.flatMap { $0.status == .continuedAsNew ? nil : $0.runID }
     }
 
-    /// The first run that is left of those which have continued `former` as new.
+    /// Returns the first run that is left of those which have continued `former` as new.
     func runID(after former: ExecutionState, in database: StateDatabase) throws(StorageError) -> String? {
         try find(former.request.workflowID, endedFrom: max(expiry, former.closedMilliseconds), "ASC", in: database) {
             // The run of a reset, and its successors, have the request id of that reset.

@@ -1,16 +1,17 @@
 import RaftoralEngine
 import RaftoralRouter
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
-extension TemporalService {
+extension VisibilityCalls {
     func describeWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DescribeWorkflowExecutionRequest) {
-        workflows.read(request.execution, in: namespace, for: call) { call.respond($0.description) }
+        workflows.read(request.execution, in: request.namespaceName, for: call) { call.respond($0.description) }
     }
 }
 
 extension Execution {
-    /// What lists say of it.
-    package var info: Temporal.WorkflowExecutionInfo {
+    /// Lists show this part of the description.
+    var info: Temporal.WorkflowExecutionInfo {
         let closed = state.closedMilliseconds
         return Temporal.WorkflowExecutionInfo(
             execution: execution, type: request.workflowType,
@@ -85,48 +86,11 @@ extension Execution {
 
 extension Temporal.Timestamp {
     /// Temporal's server sends the beginning of the year 1 for a time that is not set, and Go's `IsZero` is true for it.
-    package static var never: Self { Self(seconds: -62_135_596_800) }
+    static var never: Self { Self(seconds: -62_135_596_800) }
 
     /// Returns nil for 0, which the state has for a time that is not set.
-    package static func at(_ milliseconds: Int64) -> Self? {
+    static func at(_ milliseconds: Int64) -> Self? {
         milliseconds == 0 ? nil : Self(milliseconds: milliseconds)
-    }
-}
-
-extension PendingActivity {
-    package var runState: Temporal.PendingActivityState {
-        if cancelRequestedEventID > 0 { return .cancelRequested }
-        if startedIndex > 0 { return pause == nil ? .started : .pauseRequested }
-        return pause == nil ? .scheduled : .paused
-    }
-
-    fileprivate var info: Temporal.PendingActivityInfo {
-        let isStarted = startedIndex > 0
-        var options = options
-        options.taskQueue?.normalName = attributes.taskQueue?.name ?? ""
-        let close = attributes.scheduleToCloseTimeout.milliseconds
-        return Temporal.PendingActivityInfo(
-            activityID: attributes.activityID, activityType: attributes.activityType,
-            state: runState,
-            heartbeatDetails: heartbeatDetails,
-            lastHeartbeatTime: heartbeatDetails.isEmpty && heartbeatMilliseconds == startedMilliseconds
-                ? nil : .at(heartbeatMilliseconds),
-            lastStartedTime: isStarted ? .at(startedMilliseconds) : nil, attempt: attempt,
-            maximumAttempts: attributes.retryPolicy?.maximumAttempts ?? 0,
-            scheduledTime: .at(attemptMilliseconds),
-            expirationTime: close == 0 ? nil : .at(scheduledMilliseconds + close), lastFailure: lastFailure,
-            lastWorkerIdentity: identity,
-            currentRetryInterval: attempt > 1 && !isStarted && pause == nil && endedMilliseconds > 0
-                ? .init(milliseconds: max(0, attemptMilliseconds - endedMilliseconds)) : nil,
-            lastAttemptCompleteTime: .at(endedMilliseconds),
-            nextAttemptScheduleTime: isQueued || pause != nil ? nil : .at(attemptMilliseconds), paused: pause != nil,
-            priority: attributes.priority,
-            pauseInfo: pause.map {
-                Temporal.PendingActivityInfo.PauseInfo(
-                    pauseTime: .at($0.milliseconds),
-                    pausedBy: .manual(.init(identity: $0.identity, reason: $0.reason)))
-            }, activityOptions: options, lastWorkerDeploymentVersion: version,
-            lastDeploymentVersion: WorkerVersion(version).message)
     }
 }
 

@@ -4,54 +4,14 @@ import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
 
-// What operators and autoscalers learn about a task queue.
-extension TemporalService {
-    func describeTaskQueue(_ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest) {
-        let name = request.taskQueue?.name ?? ""
-        guard call.accept(unless: Validation.queue(name)) else { return }
-        if request.versions?.buildIDs.contains(where: { !$0.isEmpty }) == true {
-            return call.fail(
-                .unimplemented,
-                "Raftoral has no versioning by build ids: describe a version of a worker deployment instead"
-            )
-        }
-        let types =
-            request.apiMode != .enhanced
-            ? [request.taskQueueType]
-            : request.taskQueueTypes.isEmpty ? [.workflow, .activity] : request.taskQueueTypes
-        let queues = types.prefix(8).map {
-            QueueDescription(TaskQueueKey(namespaceNumber, name: name, type: $0), $0, workflows)
-        }
-        workflows.countBacklogs(of: queues, for: call) { describe($0, call, request) }
-    }
-
-    private func describe(
-        _ queues: [QueueDescription], _ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest
-    ) {
-        if request.apiMode != .enhanced, let queue = queues.first {
-            return call.respond(
-                Temporal.DescribeTaskQueueResponse(
-                    pollers: queue.pollers, stats: queue.stats,
-                    taskQueueStatus: request.includeTaskQueueStatus ? queue.status : nil,
-                    versioningInfo: .init(queue.routing),
-                    config: request.reportConfig ? queue.queue.settings?.config : nil,
-                    effectiveRateLimit: queue.rateLimit,
-                    statsByPriorityKey: request.reportStats ? queue.statsByPriority : [:]))
-        }
-        // No worker has a version by build ids, so one entry has them all.
-        var version = Temporal.TaskQueueVersionInfo(
-            taskReachability: request.reportTaskReachability ? .reachable : .unspecified)
-        for queue in queues {
-            version.typesInfo[queue.type.rawValue] = Temporal.TaskQueueTypeInfo(
-                pollers: request.reportPollers ? queue.pollers : [], stats: request.reportStats ? queue.stats : nil)
-        }
-        call.respond(Temporal.DescribeTaskQueueResponse(versionsInfo: ["": version]))
-    }
-}
-
 extension Workflows {
+    package func hasWorkers(_ key: TaskQueueKey, _ type: Temporal.TaskQueueType) -> Bool {
+        let queue = type == .nexus ? nexus.queues.queues[key]?.workers : dispatcher.queues[key]
+        return queue?.isPolled(within: TaskDispatcher.pollerMemory, now: dispatcher.now) == true
+    }
+
     /// Has the store count the tasks that memory lacks.
-    func countBacklogs(
+    package func countBacklogs(
         of queues: [QueueDescription], for call: any ServiceCall, completion: @escaping ([QueueDescription]) -> Void
     ) {
         let unread = queues.map { $0.isInMemory ? nil : (key: $0.queue.key, filter: $0.filter) }
@@ -70,22 +30,25 @@ extension Workflows {
     }
 }
 
-struct QueueDescription {
-    let type: Temporal.TaskQueueType
+/// Operators and autoscalers learn these figures about a task queue from the leader.
+package struct QueueDescription {
+    package let type: Temporal.TaskQueueType
     let queue: TaskQueue
-    /// Those in memory whose workers and rates it covers.
+    /// The description covers the workers and rates of these queues in memory.
     private let versions: [TaskQueue]
-    /// Nil: it covers all versions.
+    /// The filter is nil if the description covers all versions.
     let filter: VersionFilter?
-    let routing: QueueRouting?
+    package let routing: QueueRouting?
     var backlog: Backlog
-    /// False: the store has to count the tasks.
+    /// If this is false, the store has to count the tasks.
     let isInMemory: Bool
     private let now: Nanoseconds
-    /// By the cluster's time.
+    /// The cluster's time of the description.
     private let milliseconds: Int64
 
-    init(_ key: TaskQueueKey, _ type: Temporal.TaskQueueType, _ workflows: Workflows, isOfAllVersions: Bool = true) {
+    package init(
+        _ key: TaskQueueKey, _ type: Temporal.TaskQueueType, _ workflows: Workflows, isOfAllVersions: Bool = true
+    ) {
         let dispatcher = workflows.dispatcher
         routing = workflows.engine.namespaces[number: key.namespace]?.routing(
             of: key.name, type == .unspecified ? .workflow : type)
@@ -106,9 +69,11 @@ struct QueueDescription {
         for version in versions { version.forgetPollers(before: now - min(now, TaskDispatcher.pollerMemory)) }
     }
 
+    package var name: String { queue.key.name }
+    package var config: Temporal.TaskQueueConfig? { queue.settings?.config }
     private var ratePerSecond: Double { queue.rate.perSecond ?? RateLimit.unlimited }
 
-    var pollers: [Temporal.PollerInfo] {
+    package var pollers: [Temporal.PollerInfo] {
         versions.flatMap { queue in
             let options = queue.key.version.message.map {
                 Temporal.WorkerDeploymentOptions(
@@ -124,24 +89,24 @@ struct QueueDescription {
         }
     }
 
-    var rateLimit: Temporal.DescribeTaskQueueResponse.EffectiveRateLimit {
+    package var rateLimit: Temporal.DescribeTaskQueueResponse.EffectiveRateLimit {
         .init(
             requestsPerSecond: Float(ratePerSecond),
             rateLimitSource: queue.rate.configured != nil ? .api : queue.rate.perSecond == nil ? .system : .worker)
     }
 
-    var status: Temporal.TaskQueueStatus {
+    package var status: Temporal.TaskQueueStatus {
         .init(backlogCountHint: backlog.all.count, ratePerSecond: ratePerSecond, taskIDBlock: .init())
     }
 
-    var stats: Temporal.TaskQueueStats {
+    package var stats: Temporal.TaskQueueStats {
         .init(
             approximateBacklogCount: backlog.all.count, approximateBacklogAge: age(of: backlog.all),
             tasksAddRate: versions.reduce(0) { $0 + $1.added.perSecond(now: now) },
             tasksDispatchRate: versions.reduce(0) { $0 + $1.dispatched.perSecond(now: now) })
     }
 
-    var statsByPriority: [Int32: Temporal.TaskQueueStats] {
+    package var statsByPriority: [Int32: Temporal.TaskQueueStats] {
         guard backlog.byPriority.count > 1 else { return [TaskPriority.standardLevel: stats] }
         return backlog.byPriority.mapValues {
             .init(approximateBacklogCount: $0.count, approximateBacklogAge: age(of: $0))

@@ -1,34 +1,24 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
-// What operators do to workflows that have gone wrong.
-extension TemporalService {
-    func resetWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.ResetWorkflowExecutionRequest) {
-        guard call.accept(request.workflowExecution) else { return }
-        guard call.accept(unless: Validation.operations(afterReset: request.postResetOperations)) else { return }
-        guard request.postResetOperations.isEmpty || workflows.hasDeployments(call) else { return }
-        var request = request
-        if request.requestID.isEmpty { request.requestID = node.makeRequestID() }
-        workflows.read(for: call) { _ in
-            workflows.prepareReset(request, in: namespace, for: call) { reset in
-                execute(.reset(reset), for: call) { result in
-                    guard case .started(_, let runID, _, _) = result else { return nil }
-                    return Temporal.ResetWorkflowExecutionResponse(runID: runID)
-                }
-            }
-        }
-    }
+/// The calls by which operators pause, unpause, reset and change activities.
+struct ActivityControls: NamespaceService {
+    let workflows: Workflows
+    var namespace = defaultNamespace
 
-    func pauseWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.PauseWorkflowExecutionRequest) {
-        guard call.accept(request.run) else { return }
-        execute(.pause(.init(request: request)), for: call)
-    }
-
-    func unpauseWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UnpauseWorkflowExecutionRequest) {
-        guard call.accept(request.run) else { return }
-        execute(.unpause(.init(request: request)), for: call)
+    func register(on router: Router) {
+        serve(Self.pauseActivityExecution, on: router)
+        serve(Self.unpauseActivityExecution, on: router)
+        serve(Self.resetActivityExecution, on: router)
+        serve(Self.updateActivityExecutionOptions, on: router)
+        serve(Self.pauseActivity, on: router)
+        serve(Self.unpauseActivity, on: router)
+        serve(Self.resetActivity, on: router)
+        serve(Self.updateActivityOptions, on: router)
     }
 
     func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {

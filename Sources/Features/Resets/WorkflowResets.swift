@@ -1,0 +1,29 @@
+import RaftoralEngine
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// Serves the call that resets a workflow to an earlier workflow task.
+package final class WorkflowResets: Feature {
+    package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
+
+    package static func start(in workflows: Workflows, _ router: Router) {
+        router.serve { (call, asked: Temporal.ResetWorkflowExecutionRequest) in
+            guard call.accept(asked.workflowExecution),
+                call.accept(unless: Validation.operations(afterReset: asked.postResetOperations)),
+                asked.postResetOperations.isEmpty || workflows.hasDeployments(call)
+            else { return }
+            var request = asked
+            if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }
+            workflows.read(for: call) { _ in
+                ResetProposal(request, in: asked.namespaceName, for: call, workflows) { reset in
+                    workflows.execute(.reset(reset), in: asked.namespaceName, for: call) { result in
+                        guard case .started(_, let runID, _, _) = result else { return nil }
+                        return Temporal.ResetWorkflowExecutionResponse(runID: runID)
+                    }
+                }.begin()
+            }
+        }
+    }
+}

@@ -1,0 +1,65 @@
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+// Raftoral's own API waits for the outcome of an update as long as its caller does.
+extension WorkflowService {
+    func update(_ call: any ServiceCall, _ request: UpdateWorkflowRequest) {
+        guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the update's name is empty") }
+        let texts = [request.name, request.requestID]
+        let byteCountMax = node.limits.workflow.identifierByteCountMax
+        guard texts.allSatisfy({ $0.utf8.count <= byteCountMax }) else {
+            return call.fail(
+                .invalidArgument, "the update's name and request_id may have at most \(byteCountMax) bytes")
+        }
+        guard accept(texts, request.input, call) else { return }
+        findCurrent(request, call) { run in
+            let input = Temporal.Input(name: request.name, args: run.arguments(request.input))
+            let updateID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
+            let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
+            guard !run.isFunction else { return send(asked, to: run, call) }
+            let update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: run.execution, request: asked)
+            UpdateCalls(workflows: workflows, namespace: namespace).update(call, update, by: nil) {
+                UpdateOutcome($2).response
+            }
+        }
+    }
+
+    /// Has one run of the chain answer the update, however often the call is repeated.
+    private func send(_ update: Temporal.Request, to run: Execution, _ call: any ServiceCall) {
+        guard !call.isCancelled else { return }
+        if run.inherits(update: update.meta?.updateID ?? "", workflows.engine.rules), let previous = run.previousRunID {
+            return find(previous, beside: run, call) { send(update, to: $0, call) }
+        }
+        propose(.update(.init(request: .init(workflowExecution: run.execution, request: update))), to: run, call) {
+            send(update, to: $0, call)
+        } applied: {
+            runs.find(.index(run.id.index), in: namespace, for: call) { run in
+                guard !answer(update, of: run, call) else { return }
+                runs.wait(for: run, followsChanges: true, call) { run, _ in answer(update, of: run, call) }
+            }
+        }
+    }
+
+    /// Returns false if the run has not answered yet.
+    private func answer(_ update: Temporal.Request, of run: Execution, _ call: any ServiceCall) -> Bool {
+        let (updateID, rules) = (update.meta?.updateID ?? "", workflows.engine.rules)
+        let eventID = run.outcomeEventID(ofUpdate: updateID, rules)
+        guard run.history.has(eventID) else {
+            runs.withEvents(of: run, from: eventID, byteCountMax: 0, for: call) { _ = answer(update, of: run, call) }
+            return true
+        }
+        switch run.stage(ofUpdate: updateID, rules) {
+        case .admitted, .accepted: return false
+        case .unseen, .unknown: send(update, to: run, call)
+        case .completed(let outcome): call.respond(UpdateOutcome(outcome).response)
+        }
+        return true
+    }
+}
+
+extension UpdateOutcome {
+    fileprivate var response: UpdateWorkflowResponse { UpdateWorkflowResponse(result: value, failure: failure) }
+}

@@ -24,7 +24,7 @@ let imports: KeyValuePairs = [
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
     "Engine": "Protobuf Messages TemporalMessages Model DequeModule HeapModule",
     "Workflows":
-        "Storage Transport Protobuf Messages TemporalMessages ProtoJSON Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
+        "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
     "Features":
         "Storage Transport Protobuf Messages TemporalMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
     "Legacy": "Storage Messages TemporalMessages Model Engine Router Cluster Workflows DequeModule",
@@ -52,7 +52,7 @@ let tests: KeyValuePairs = [
     "Messages": "TestMessages TemporalMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages",
     "Cluster": "", "Engine": "EngineTrace",
     "Runtime": "Engine",
-    "Workflows": "Reactor", "Features": "StorageTesting EngineTrace", "Legacy": "Features StorageTesting",
+    "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Legacy": "Features StorageTesting",
     "Raftoral": "",
     "Testing": "subscription",
     "Tracing": "Testing InMemoryTracing", "Lifecycle": "", "Simulator": "raftoral-sim transfers",

@@ -22,7 +22,6 @@ public final class Node {
         WorkerDeployments.self,
         Batches.self,
         Nexus.self,
-        Outside.self,
         Schedules.self,
         WorkflowPauses.self,
         WorkflowResets.self,

@@ -33,6 +33,13 @@ extension Feature {
     package func hasSameState(as other: any Component) -> Bool { true }
 }
 
+/// Task queues that a feature keeps in the leader's memory. The calls about workers and queues cover them, too.
+package protocol FeatureQueues: AnyObject {
+    func workers(of key: TaskQueueKey) -> TaskQueue?
+    func countTasks(of key: TaskQueueKey, into backlog: inout Backlog)
+    func endPolls(of workerKey: String, identity: String, in key: TaskQueueKey)
+}
+
 extension ExecutionMachine {
     /// The state of a feature. A snapshot replaces it, so look it up for each use.
     package subscript<State: Feature>(_ type: State.Type) -> State? {

@@ -17,12 +17,13 @@ package final class Workflows: GroupService {
     package let machine: EngineMachine
     package let runs: Runs
     package let zones: ZoneLoader
-    package let nexus: NexusDispatcher
+    package var nexusQueues: (any FeatureQueues)?
     package let dispatcher: TaskDispatcher
     let registry: WorkflowRegistry
     let ownership: RunOwnership
     private let deadlines: RunDeadlines
     private var jobs: [any GroupService]
+    private var effectJobs: [any EffectJob] = []
     private(set) weak var router: Router?
     /// Decides by the worker's deployment options whether a poll may enter its queue, and calls `poll` when it may.
     package var admitPoll:
@@ -36,8 +37,7 @@ package final class Workflows: GroupService {
         ownership = RunOwnership(group, machine, registry: registry)
         deadlines = RunDeadlines(group, machine, runs, dispatcher)
         zones = ZoneLoader(group, machine)
-        nexus = NexusDispatcher(group, machine, runs, dispatcher)
-        jobs = [SettingsReconciler(group, machine), zones, nexus]
+        jobs = [SettingsReconciler(group, machine), zones]
         runs.loader.release = { [weak runtime = ownership.runtime] in runtime?.release($0) ?? true }
         machine.onFetch = { [weak loader = runs.loader, clock = node.clock] names, completion in
             loader?.fetch(names) { failure in
@@ -51,7 +51,6 @@ package final class Workflows: GroupService {
     /// Serves both APIs.
     package func register(on router: Router) {
         self.router = router
-        nexus.systemCalls.router = router
         router.serve { [self] (call, request: GetPollersRequest) in
             let name = request.detailedNamespace
             call.respond(dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number))
@@ -66,7 +65,10 @@ package final class Workflows: GroupService {
     }
 
     /// Adds the job of a feature. It gets `tick`, `reconcile`, `didInstallSnapshot`, `collect` and `stop`.
-    package func add(_ job: any GroupService) { jobs.append(job) }
+    package func add(_ job: any GroupService) {
+        jobs.append(job)
+        if let job = job as? any EffectJob { effectJobs.append(job) }
+    }
 
     // MARK: - For handlers
 
@@ -163,7 +165,7 @@ package final class Workflows: GroupService {
         guard !machine.effects.isEmpty else { return }
         var effects = machine.effects.take()
         dispatcher.handle(effects)
-        nexus.handle(effects)
+        for job in effectJobs { job.handle(effects) }
         if group.isLeader { for case .closed(let index) in effects { logFailure(of: index) } }
         runs.waiters.handle(effects)
         deadlines.advanceDueRuns()

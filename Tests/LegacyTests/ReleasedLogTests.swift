@@ -42,7 +42,7 @@ final class ReleasedLogTests: XCTestCase {
     private func differences(in entries: [RecordedEntry]) throws -> [String] {
         let features: [any Feature.Type] = [
             NamespaceManagement.self, QueueManagement.self, ActivityManagement.self, WorkerDeployments.self,
-            Batches.self, Nexus.self, Outside.self, Schedules.self,
+            Batches.self, Nexus.self, Schedules.self,
         ]
         // This machine has no store, so all runs must fit into its cache.
         var limits = WorkflowLimits()

@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralTemporalMessages
 import XCTest
 
+@testable import RaftoralFeatures
 @testable import RaftoralWorkflows
 
 /// A poll for Nexus tasks is reserved while its attempt is loaded from the store.

@@ -58,7 +58,9 @@ extension Workflows {
     /// A new leader does not know the workers before they have polled again.
     func mayHaveWorkers(_ version: VersionRecord, of deployment: DeploymentRecord) -> Bool {
         version.queues.contains {
-            !dispatcher.knowsPollers || hasWorkers(TaskQueueKey($0, version, deployment), $0.type)
+            let workers = queue(TaskQueueKey($0, version, deployment), $0.type)
+            return !dispatcher.knowsPollers
+                || workers?.isPolled(within: TaskDispatcher.pollerMemory, now: dispatcher.now) == true
         }
     }
 

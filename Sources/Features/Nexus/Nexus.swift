@@ -5,7 +5,8 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-/// Stores the Nexus endpoints, and serves their calls. The engine has them in memory, because commands of workflows name them.
+/// Stores the Nexus endpoints, serves the calls of Nexus, and carries its attempts to workers and URLs. The engine has the endpoints in
+/// memory, because commands of workflows name them.
 package final class Nexus: Feature {
     package static var tables: Tables {
         Tables(
@@ -15,6 +16,8 @@ package final class Nexus: Feature {
                 """,
             removal: "DELETE FROM nexus_endpoints; DELETE FROM nexus_key;")
     }
+
+    package static var runIndex: (any RunIndex.Type)? { NexusRow.self }
 
     package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
         guard let database = stored?.database else { return }
@@ -31,6 +34,14 @@ package final class Nexus: Feature {
     package static func start(in workflows: Workflows, _ router: Router) {
         EndpointCalls(workflows: workflows).register(on: router)
         OperationCalls(workflows: workflows).register(on: router)
+        let (queues, urls) = (NexusQueues(workflows.dispatcher), URLCarrier(workflows.node))
+        workflows.nexusQueues = queues
+        workflows.add(NexusDispatcher(workflows, queues, urls, SystemCalls(router: router)))
+        workflows.add(urls)
+        NexusTaskCalls(workflows: workflows, queues: queues).register(on: router)
+        router.serve(IncomingTasks(workflows, queues).run)
+        router.serve(CallbackResends(workflows: workflows).serve)
+        router.serveOtherHTTP = NexusRoutes(workflows: workflows, router: router).serve
     }
 
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {

@@ -6,10 +6,10 @@ import RaftoralStorage
 
 /// Moves runs between the state store and the cache, at the end of each turn: evicts what is too much, and fetches what entries,
 /// callers and timers need. One fetch is under way at a time, and the next one has all that was asked for meanwhile.
-final class RunLoader {
+package final class RunLoader {
     /// - Parameter failure: why a run cannot be read. Without one, the runs are in memory or known to be absent, unless the fetch
     ///   had no room for them. They stay for the rest of the call only.
-    typealias Completion = (_ failure: String?) -> Void
+    package typealias Completion = (_ failure: String?) -> Void
 
     private let group: any Group
     private let machine: EngineMachine
@@ -27,7 +27,7 @@ final class RunLoader {
     var waiterCount: Int { waiters.count }
     var isIdle: Bool { !isFetching && waiters.isEmpty && dueWaiter == nil }
 
-    func fetch(_ names: [RunName], completion: @escaping Completion) {
+    package func fetch(_ names: [RunName], completion: @escaping Completion) {
         waiters.append((names, completion))
         group.node.requestTurn()
     }
@@ -113,7 +113,7 @@ final class RunLoader {
 
 extension NodeContext {
     /// A store that is closed, or waits for disk space, can be read later or elsewhere.
-    func stop(ifFatal error: StorageError) {
+    package func stop(ifFatal error: StorageError) {
         switch error {
         case .closed, .noSpace: return
         default: stop(because: .storage(error))

@@ -18,7 +18,7 @@ package final class Runs {
 
     private let group: any Group
     private let machine: EngineMachine
-    let loader: RunLoader
+    package let loader: RunLoader
     let waiters = RunWaiters()
     /// The size of the histories that this node has read for resets in progress.
     package var resetByteCount = 0

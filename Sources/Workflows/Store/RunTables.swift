@@ -87,6 +87,16 @@ package protocol RunIndex: SendableMetatype {
     static func update(_ run: LogIndex, from old: ExecutionState?, to new: ExecutionState, in database: StateDatabase)
         throws(StorageError)
     static func remove(_ run: LogIndex, in database: StateDatabase) throws(StorageError)
+    /// Adds the rows that the feature has in `run_tasks` for the run as it is.
+    static func addTaskRows(of run: Execution, to rows: inout [TaskRow])
+}
+
+extension RunIndex {
+    package static func update(_: LogIndex, from _: ExecutionState?, to _: ExecutionState, in _: StateDatabase)
+        throws(StorageError)
+    {}
+    package static func remove(_: LogIndex, in _: StateDatabase) throws(StorageError) {}
+    package static func addTaskRows(of _: Execution, to _: inout [TaskRow]) {}
 }
 
 extension ExecutionState {

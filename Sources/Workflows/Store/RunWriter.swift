@@ -44,7 +44,7 @@ package struct RunWriter {
         let run = isActive ? view(of: state, stored) : nil
         let former = old.flatMap { $0.status == .running ? view(of: $0, stored) : nil }
         let calling = former ?? old.flatMap { $0.hasOpenCalls ? view(of: $0, stored) : nil }
-        try replace(calling?.taskRows ?? [], by: run?.taskRows ?? [])
+        try replace(calling.map(taskRows) ?? [], by: run.map(taskRows) ?? [])
         slots.add(-1, forSlotsOf: former ?? old.flatMap { $0.keepsSlots ? view(of: $0, stored) : nil })
         slots.add(1, forSlotsOf: run)
         if old?.status != state.status {
@@ -136,6 +136,12 @@ package struct RunWriter {
                 .bytes(events.part(from: first, through: last).bytes))
             first = last + 1
         }
+    }
+
+    private func taskRows(of run: Execution) -> [TaskRow] {
+        var rows = run.taskRows
+        for index in indexes { index.addTaskRows(of: run, to: &rows) }
+        return rows
     }
 
     private func replace(_ old: [TaskRow], by new: [TaskRow]) throws(StorageError) {

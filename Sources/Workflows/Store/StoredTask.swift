@@ -4,15 +4,19 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 
 /// The place of a task in the order of its queue.
-struct TaskPosition: Hashable, Comparable {
+package struct TaskPosition: Hashable, Comparable, Sendable {
     /// When it became due, by the cluster's time.
-    let dueMilliseconds: Int64
-    let run: LogIndex
-    let scheduledEventID: Int64
+    package let dueMilliseconds: Int64
+    package let run: LogIndex
+    package let scheduledEventID: Int64
+
+    package init(dueMilliseconds: Int64, run: LogIndex, scheduledEventID: Int64) {
+        (self.dueMilliseconds, self.run, self.scheduledEventID) = (dueMilliseconds, run, scheduledEventID)
+    }
 
     static let first = TaskPosition(dueMilliseconds: .min, run: 0, scheduledEventID: 0)
 
-    static func < (one: Self, other: Self) -> Bool {
+    package static func < (one: Self, other: Self) -> Bool {
         (one.dueMilliseconds, one.run, one.scheduledEventID) < (
             other.dueMilliseconds, other.run, other.scheduledEventID
         )
@@ -109,7 +113,7 @@ struct StoredTask: Hashable {
 }
 
 /// How many tasks wait in a queue, and since when.
-struct Backlog {
+package struct Backlog: Sendable {
     struct Part {
         var count: Int64 = 0
         var oldestMilliseconds = Int64.max
@@ -122,7 +126,7 @@ struct Backlog {
     private(set) var all = Part()
     private(set) var byPriority = [TaskPriority.standardLevel: Part()]
 
-    mutating func add(level: Int32, dueMilliseconds: Int64) {
+    package mutating func add(level: Int32, dueMilliseconds: Int64) {
         all.add(dueMilliseconds)
         byPriority[level, default: Part()].add(dueMilliseconds)
     }
@@ -160,13 +164,20 @@ struct HandOut: Sendable {
     }
 }
 
-/// A row of `run_tasks`, of either kind.
-struct TaskRow: Hashable {
+/// A row of `run_tasks`, of any kind.
+package struct TaskRow: Hashable {
     let key: [StateValue]
     let content: [StateValue]
-}
 
-extension TaskRow {
+    /// Makes a row that is in no task queue. Its `lane` takes the place of the fairness key.
+    package init(
+        _ namespace: Namespace.Number, kind: Int64, lane: String, _ position: TaskPosition, poll: StateValue = .null,
+        token: StateValue = .null
+    ) {
+        key = [.integer(Int64(namespace)), .text(""), .integer(kind), .integer(0), .text(lane)] + position.values
+        content = [.integer(0), .integer(0), poll, token, .null, .integer(0)]
+    }
+
     fileprivate init(_ task: StoredTask) {
         let thousandths = Int64((task.priority.weight * 1_000).rounded())
         key = task.queue.values + task.priority.values + task.position.values
@@ -236,8 +247,7 @@ extension Execution {
     }
 
     var taskRows: [TaskRow] {
-        let hasNexus = !state.operations.isEmpty || !state.callbacks.isEmpty
-        guard state.workflowTask != nil || !activities.isEmpty || waitsForLimit || hasNexus else { return [] }
+        guard state.workflowTask != nil || !activities.isEmpty || waitsForLimit else { return [] }
         var rows = ([waitingWorkflowTask, waitingAdmission] + activities.map(waitingTask)).compactMap {
             $0.map(TaskRow.init)
         }
@@ -246,17 +256,12 @@ extension Execution {
             guard token.startedIndex > 0, !poll.isEmpty else { return }
             let position = TaskPosition(
                 dueMilliseconds: milliseconds, run: id.index, scheduledEventID: token.scheduledEventID)
-            let lane: [StateValue] = [
-                .integer(Int64(state.namespace)), .text(""), .integer(HandOut.kind), .integer(0), .text(""),
-            ]
+            let token = StateValue.bytes(token.encoded())
             rows.append(
-                TaskRow(
-                    key: lane + position.values,
-                    content: [.integer(0), .integer(0), .text(poll), .bytes(token.encoded()), .null, .integer(0)]))
+                TaskRow(state.namespace, kind: HandOut.kind, lane: "", position, poll: .text(poll), token: token))
         }
         if let task = state.workflowTask { add(token(of: task), task.requestID, task.startedMilliseconds) }
         for activity in activities { add(token(of: activity), activity.requestID, activity.startedMilliseconds) }
-        if hasNexus { rows += nexusRows.map(\.taskRow) + failingCallbackRows }
         return rows
     }
 }

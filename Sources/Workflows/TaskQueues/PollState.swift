@@ -4,9 +4,9 @@ import RaftoralBase
 ///
 /// Callers and the clock cause only `expire` and `leave`, which race with hand-outs and are therefore legal in every state. Only the
 /// code that holds the poll causes the other transitions, so an illegal one is a bug of this program and breaks an invariant.
-enum PollState: Equatable {
+package enum PollState: Equatable {
     /// The way in which a task reaches a poll.
-    enum Delivery {
+    package enum Delivery {
         /// The task has waited in its queue.
         case backlog
         /// The entry that schedules the task also hands it out.
@@ -16,7 +16,7 @@ enum PollState: Equatable {
     }
 
     /// What a reserved poll does if it gets no task.
-    enum Fallback { case arriveAgain, requeue, answerEmpty }
+    package enum Fallback { case arriveAgain, requeue, answerEmpty }
 
     /// The poll has not been in its queue yet, and has no timer.
     case arrived

@@ -9,12 +9,12 @@ extension Poller {
     private static let idleMilliseconds: UInt64 = 1_000
 
     /// Notes how long the task that this poll is to get has waited.
-    func meetTask(ageMilliseconds: Int64, of queue: TaskQueue, hasBacklog: Bool) {
+    package func meetTask(ageMilliseconds: Int64, of queue: TaskQueue, hasBacklog: Bool) {
         // If other polls wait too, a rate or a limit holds the tasks back, and more polls would not help.
         isBehind = hasBacklog && ageMilliseconds > Self.backlogMilliseconds && queue.pollers.isEmpty
     }
 
-    func advice(now: Nanoseconds) -> Temporal.PollerScalingDecision? {
+    package func advice(now: Nanoseconds) -> Temporal.PollerScalingDecision? {
         if let arrival, now >= arrival + .milliseconds(Self.idleMilliseconds) {
             return .init(pollRequestDeltaSuggestion: -1)
         }

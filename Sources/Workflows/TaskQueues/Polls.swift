@@ -37,7 +37,7 @@ package final class Poller {
     }
 
     /// Ends a poll that is in no queue, and returns the call to answer.
-    func end() -> any ServiceCall {
+    package func end() -> any ServiceCall {
         state.answer()
         timer?.cancel()
         return call
@@ -45,20 +45,20 @@ package final class Poller {
 }
 
 /// Carries out the transitions of `PollState` for a set of queues: it bounds, times, queues and ends their polls.
-final class Polls {
+package final class Polls {
     private let node: NodeContext
     private let refusal: String
     private let queue: (TaskQueueKey) -> TaskQueue
     private var queuedCount = 0
 
     /// - Parameter refusal: follows the number of polls in the message for a poll that exceeds the limit.
-    init(on node: NodeContext, refusal: String, queue: @escaping (TaskQueueKey) -> TaskQueue) {
+    package init(on node: NodeContext, refusal: String, queue: @escaping (TaskQueueKey) -> TaskQueue) {
         (self.refusal, self.node, self.queue) = (refusal, node, queue)
     }
 
     /// Returns the queue in which the poll waits now, or nil if the poll is refused.
     /// - Parameter onCancel: has to call `remove`.
-    func add(_ poller: Poller, onCancel: @escaping () -> Void) -> TaskQueue? {
+    package func add(_ poller: Poller, onCancel: @escaping () -> Void) -> TaskQueue? {
         guard queuedCount < node.limits.node.pollCountMax else {
             poller.end().fail(.resourceExhausted, "\(queuedCount) \(refusal)")
             return nil
@@ -75,7 +75,7 @@ final class Polls {
     }
 
     /// Reserves the poll whose turn it is. The caller has to end or release it.
-    func reserve(in queue: TaskQueue, for delivery: PollState.Delivery) -> Poller? {
+    package func reserve(in queue: TaskQueue, for delivery: PollState.Delivery) -> Poller? {
         guard let poller = queue.takePoller() else { return nil }
         poller.state.reserve(for: delivery)
         queuedCount -= 1
@@ -88,7 +88,7 @@ final class Polls {
     }
 
     /// Queues or answers a reserved poll that has got no task. After `arriveAgain` the caller still holds it.
-    func release(_ poller: Poller) -> PollState.Fallback {
+    package func release(_ poller: Poller) -> PollState.Fallback {
         let fallback = poller.state.release()
         switch fallback {
         case .arriveAgain: break
@@ -101,7 +101,7 @@ final class Polls {
     }
 
     /// Ends a queued poll without an answer. Returns false if the poll is not queued.
-    func remove(_ poller: Poller) -> Bool {
+    package func remove(_ poller: Poller) -> Bool {
         poller.timer?.cancel()
         guard poller.state.leave() else { return false }
         dequeue(poller)
@@ -109,13 +109,13 @@ final class Polls {
     }
 
     /// Ends the polls of queues that are about to be dropped, and returns the calls to answer.
-    func removeAll(from queues: [TaskQueue]) -> [any ServiceCall] {
+    package func removeAll(from queues: [TaskQueue]) -> [any ServiceCall] {
         queues.flatMap(\.pollers).filter(remove).map(\.call)
     }
 
     /// A worker that shuts down waits for the answers to its polls instead of cancelling them. Its queued polls are answered now,
     /// and its reserved polls when their reservations end.
-    func end(of workerKey: String, identity: String, in queues: [TaskQueue], reserved: [Poller]) {
+    package func end(of workerKey: String, identity: String, in queues: [TaskQueue], reserved: [Poller]) {
         guard !workerKey.isEmpty else { return }
         for poller in reserved + queues.flatMap(\.pollers) where poller.workerKey == workerKey { expire(poller) }
         for queue in queues where !queue.pollers.contains(where: { $0.identity == identity }) {
@@ -137,7 +137,7 @@ final class Polls {
 }
 
 extension ServiceCall {
-    func sendToLeader() { fail(.unavailable, "another node leads: ask again") }
+    package func sendToLeader() { fail(.unavailable, "another node leads: ask again") }
 
     /// Returns how long the call may wait so that its answer arrives before its deadline, if it has one.
     func patience(now: Nanoseconds) -> Nanoseconds? {

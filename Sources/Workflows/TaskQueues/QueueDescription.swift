@@ -5,9 +5,8 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 
 extension Workflows {
-    package func hasWorkers(_ key: TaskQueueKey, _ type: Temporal.TaskQueueType) -> Bool {
-        let queue = type == .nexus ? nexus.queues.queues[key]?.workers : dispatcher.queues[key]
-        return queue?.isPolled(within: TaskDispatcher.pollerMemory, now: dispatcher.now) == true
+    package func queue(_ key: TaskQueueKey, _ type: Temporal.TaskQueueType) -> TaskQueue? {
+        type == .nexus ? nexusQueues?.workers(of: key) : dispatcher.queues[key]
     }
 
     /// Has the store count the tasks that memory lacks.
@@ -53,14 +52,13 @@ package struct QueueDescription {
         routing = workflows.engine.namespaces[number: key.namespace]?.routing(
             of: key.name, type == .unspecified ? .workflow : type)
         let keys = [key] + (isOfAllVersions ? routing?.members.map(key.of) ?? [] : [])
-        let nexus = type == .nexus ? keys.compactMap { workflows.nexus.queues.queues[$0] } : []
-        versions = type == .nexus ? nexus.map(\.workers) : keys.compactMap { dispatcher.queues[$0] }
+        versions = keys.compactMap { workflows.queue($0, type) }
         (self.type, queue) = (type, versions.first ?? TaskQueue(key))
         if versions.isEmpty, type != .nexus { queue.settings = dispatcher.engine.settings(of: key) }
         filter = isOfAllVersions ? nil : VersionFilter(key, routing)
         backlog = Backlog()
         for queue in versions { queue.count(into: &backlog) }
-        for queue in nexus { queue.count(into: &backlog) }
+        for key in keys where type == .nexus { workflows.nexusQueues?.countTasks(of: key, into: &backlog) }
         isInMemory =
             type == .nexus
             || !versions.contains(where: \.hasUnread) && (versions.count == keys.count || dispatcher.knowsAllQueues)

@@ -69,14 +69,14 @@ final class QueueRates {
 }
 
 /// Events each second, over the last 15 to 30 s.
-struct RecentRate {
+package struct RecentRate {
     private var counts = (earlier: 0, current: 0)
     private var period: UInt64 = 0
 
     /// The rates of a task queue cover one to two of these periods.
     private static let periodNanoseconds = Nanoseconds.seconds(15)
 
-    mutating func count(now: Nanoseconds) {
+    package mutating func count(now: Nanoseconds) {
         advance(to: now)
         counts.current += 1
     }

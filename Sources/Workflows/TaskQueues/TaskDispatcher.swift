@@ -9,8 +9,8 @@ import RaftoralTemporalMessages
 /// A task is handed out by a command of the log, so that it belongs to one worker whatever becomes of the leader. A worker that
 /// has gone meanwhile never keeps it: the task goes back at once.
 package final class TaskDispatcher {
-    let node: NodeContext
-    let group: any Group
+    package let node: NodeContext
+    package let group: any Group
     private let machine: EngineMachine
     private(set) var queues: [TaskQueueKey: TaskQueue] = [:]
     /// The tasks that wait in memory, in one queue each.
@@ -57,9 +57,9 @@ package final class TaskDispatcher {
     }
 
     package var isLeading: Bool { term > 0 }
-    var engine: ExecutionMachine { machine.engine }
+    package var engine: ExecutionMachine { machine.engine }
     var injectedBugs: NodeInjectedBugs { node.configuration.injectedBugs }
-    var now: Nanoseconds { node.clock.now }
+    package var now: Nanoseconds { node.clock.now }
 
     // MARK: - Leading
 
@@ -156,7 +156,7 @@ package final class TaskDispatcher {
     }
 
     /// Whether only the store knows the run.
-    func isUncached(_ run: LogIndex) -> Bool { engine.cache[run] == nil && !engine.cache.isAbsent(.index(run)) }
+    package func isUncached(_ run: LogIndex) -> Bool { engine.cache[run] == nil && !engine.cache.isAbsent(.index(run)) }
 
     /// The queue of the worker that has the run in its cache, as long as that worker polls and no more urgent task waits for it.
     func stickyQueue(of run: Execution) -> TaskQueueKey? {
@@ -319,7 +319,7 @@ package final class TaskDispatcher {
     }
 
     /// For so long a queue shows a worker that has polled it.
-    static let pollerMemory = Nanoseconds.seconds(300)
+    package static let pollerMemory = Nanoseconds.seconds(300)
 
     /// Proposes a command until it is applied or another node leads. Applied a second time it does nothing.
     func proposeUntilApplied(_ command: ExecutionCommand) {

@@ -78,7 +78,7 @@ enum QueuedTask: Hashable {
 /// The tasks and the pollers of one name. One of the two is empty, unless a rate or a limit holds the tasks back.
 ///
 /// The most urgent tasks leave first. Among equally urgent ones the fairness keys take turns, and each key has its tasks in order.
-final class TaskQueue {
+package final class TaskQueue {
     /// A task in its queue.
     final class Entry {
         let task: QueuedTask
@@ -97,7 +97,7 @@ final class TaskQueue {
         }
     }
 
-    let key: TaskQueueKey
+    package let key: TaskQueueKey
     /// The most urgent first. Nil: it has no tasks.
     private(set) var levels: [PriorityLevel?]
     /// Of the tasks in memory.
@@ -115,9 +115,9 @@ final class TaskQueue {
     private(set) var generation = 0
     /// Tasks of a limited queue whose hand-outs are proposed, by their fairness keys.
     var promised: [UTF8Key: Int] = [:]
-    private(set) var pollers: Deque<Poller> = []
+    package private(set) var pollers: Deque<Poller> = []
     /// When a worker last polled, and which ones do.
-    var polledAt: Nanoseconds = 0
+    package var polledAt: Nanoseconds = 0
     private(set) var identities: [String: (time: Nanoseconds, capabilities: [UInt8])] = [:]
     /// It is the queue of one worker.
     private(set) var isSticky = false
@@ -125,14 +125,14 @@ final class TaskQueue {
     private(set) var stickyVersion = WorkerVersion.unversioned
     /// Matches again when the rate allows it.
     var timer: (any ScheduledTimer)?
-    var added = RecentRate()
-    var dispatched = RecentRate()
+    package var added = RecentRate()
+    package var dispatched = RecentRate()
 
     /// Workers that the description of a task queue lists.
     private static let identityCountMax = 1_000
 
     /// - Parameter isUnread: the store may have tasks for it.
-    init(_ key: TaskQueueKey, isUnread: Bool = false) {
+    package init(_ key: TaskQueueKey, isUnread: Bool = false) {
         self.key = key
         levels = TaskPriority.levels.map { isUnread ? PriorityLevel($0, isUnread: true) : nil }
     }
@@ -230,7 +230,7 @@ final class TaskQueue {
         identities[poller.identity] = (now, poller.capabilities)
     }
 
-    func isPolled(within span: Nanoseconds, now: @autoclosure () -> Nanoseconds) -> Bool {
+    package func isPolled(within span: Nanoseconds, now: @autoclosure () -> Nanoseconds) -> Bool {
         polledAt > 0 && (!pollers.isEmpty || now() < polledAt + span)
     }
 

@@ -47,7 +47,7 @@ package struct WorkerList {
     }
 
     /// The heartbeat that comes with the call of a worker that shuts down. The call succeeds without it, too.
-    mutating func recordLast(_ encoded: [UInt8], in namespace: UInt32, now: Nanoseconds) {
+    package mutating func recordLast(_ encoded: [UInt8], in namespace: UInt32, now: Nanoseconds) {
         try? record(encoded, in: namespace, now: now)
     }
 

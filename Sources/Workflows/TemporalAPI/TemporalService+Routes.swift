@@ -28,8 +28,6 @@ extension TemporalService {
         serve(Self.signalWorkflowExecution, on: router)
         serve(Self.terminateWorkflowExecution, on: router)
         serve(Self.deleteWorkflowExecution, on: router)
-        serve(report: Self.respondNexusTaskCompleted, isOfNexus: true, on: router)
-        serve(report: Self.respondNexusTaskFailed, isOfNexus: true, on: router)
         serve(report: Self.respondQueryTaskCompleted, on: router)
         serve(Self.resetStickyTaskQueue, on: router)
         serve(Self.queryWorkflow, on: router)
@@ -45,21 +43,11 @@ extension TemporalService {
         }
     }
 
-    @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    @discardableResult
     private func serve<Request: TaskReport>(
-        report handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, isOfNexus: Bool = false,
-        on router: Router
+        report handler: @escaping (Self) -> (any ServiceCall, Request) -> Void, on router: Router
     ) -> Route<Request> {
-        let route = serve(handler, on: router)
-        let find = isOfNexus ? findNamespace(ofNexusTask:_:_:) : findNamespace(ofTask:_:_:)
-        route.addNamespace = { call, request, proceed in
-            find(request.taskToken, call) { name in
-                var named = request
-                named.namespace = name ?? ""
-                proceed(named)
-            }
-        }
-        return route
+        serve(handler, on: router).findingNamespace(by: findNamespace(ofTask:_:_:))
     }
 
     /// Every node that a poll passes ends it if its worker has shut down there.
@@ -82,10 +70,26 @@ extension TemporalService {
         screenPolls(serve(Self.pollActivityTaskQueue, on: router)).abandon = {
             dispatcher.requeueTask(ofLateAnswer: try? Temporal.PollActivityTaskQueueResponse(decoding: $0).taskToken)
         }
-        screenPolls(serve(Self.pollNexusTaskQueue, on: router))
         serve(Self.shutdownWorker, on: router).screen = { _, request in
             dispatcher.endedWorkers.add(request.workerInstanceKey, in: request.namespaceName, now: node.clock.now)
             return true
         }
+    }
+}
+
+extension Route where Request: TaskReport {
+    /// Gives a report that names no namespace the one that `find` reads from its token.
+    @discardableResult @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    package func findingNamespace(by find: @escaping ([UInt8], any ServiceCall, @escaping (String?) -> Void) -> Void)
+        -> Route
+    {
+        addNamespace = { call, request, proceed in
+            find(request.taskToken, call) { name in
+                var named = request
+                named.namespace = name ?? ""
+                proceed(named)
+            }
+        }
+        return self
     }
 }

@@ -1,12 +1,11 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
 
 /// The request by which a worker reports about a task. Its token names the namespace, so the request need not.
-protocol TaskReport: MethodRequest {
+package protocol TaskReport: MethodRequest {
     var namespace: String { get set }
     var taskToken: [UInt8] { get }
 }
@@ -47,7 +46,7 @@ extension TemporalService {
 
     /// During a move from Temporal's server, programs ask the other server after `NOT_FOUND`. For a run that is here, that status
     /// would make them drop their result.
-    func refuse(token: [UInt8], _ call: any ServiceCall) {
+    package func refuse(token: [UInt8], _ call: any ServiceCall) {
         let reason = "the task token is not one that this cluster gave"
         guard let execution = Temporal.WorkflowExecution(tokenOfTemporal: token) else {
             return call.fail(.invalidArgument, reason)
@@ -73,28 +72,11 @@ extension TemporalService {
         }
     }
 
-    func findNamespace(ofNexusTask token: [UInt8], _ call: any ServiceCall, _ body: @escaping (String?) -> Void) {
-        findNamespace(number: NexusTaskToken.namespace(of: token), call, body)
-    }
-
-    private func findNamespace(number: Namespace.Number?, _ call: any ServiceCall, _ body: @escaping (String?) -> Void)
+    package func findNamespace(number: Namespace.Number?, _ call: any ServiceCall, _ body: @escaping (String?) -> Void)
     {
         guard let number else { return body(nil) }
         if let known = engine.namespaces[number: number] { return body(known.name) }
         workflows.read(for: call) { body($0.namespaces[number: number]?.name) }
-    }
-}
-
-/// The token of a Nexus task has the number of the worker's namespace, and 96 bits that cannot be guessed.
-enum NexusTaskToken {
-    static func make(in namespace: Namespace.Number, on node: NodeContext) -> [UInt8] {
-        let words = [UInt64(namespace) << 32 | node.makeSecretWord() >> 32, node.makeSecretWord()]
-        return words.map(\.bigEndian).withUnsafeBytes { Array($0) }
-    }
-
-    static func namespace(of token: [UInt8]) -> Namespace.Number? {
-        guard token.count == NexusQueues.tokenByteCount else { return nil }
-        return token.prefix(4).reduce(0) { $0 << 8 | Namespace.Number($1) }
     }
 }
 

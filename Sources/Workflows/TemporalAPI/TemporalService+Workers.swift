@@ -37,7 +37,7 @@ extension TemporalService {
         let (worker, identity) = (request.workerInstanceKey, request.identity)
         let keys = [Temporal.TaskQueueType.workflow, .activity].filter { types.contains($0) }.map(key)
         dispatcher.endPolls(of: worker, identity: identity, in: [sticky] + keys)
-        if types.contains(.nexus) { workflows.nexus.queues.endPolls(of: worker, identity: identity, in: key(.nexus)) }
+        if types.contains(.nexus) { workflows.nexusQueues?.endPolls(of: worker, identity: identity, in: key(.nexus)) }
         dispatcher.abandon(sticky)
         call.respond(Temporal.ShutdownWorkerResponse())
     }

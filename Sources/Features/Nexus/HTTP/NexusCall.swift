@@ -24,7 +24,7 @@ struct NexusCall {
     private(set) var fields: HTTPFields = []
     private(set) var body: [UInt8] = []
 
-    /// Throws if no node could send it.
+    /// Throws if no node could send the task.
     init(_ task: NexusTask, at endpoint: String, completionURL: String) throws(OutsideFailure) {
         url = try OutsideURL(task.callback?.callback.callback.nexus?.url ?? endpoint)
         var own: HTTPFields = []
@@ -148,6 +148,6 @@ extension NexusOutcome {
         return Self(kind: isFinal ? .failed : .retry, content: failure.encoded())
     }
 
-    /// As the header of a completion has it.
+    /// The header of a completion names the outcome by this word.
     var state: String { kind == .completed ? "succeeded" : kind == .canceled ? "canceled" : "failed" }
 }

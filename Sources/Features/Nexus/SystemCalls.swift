@@ -17,7 +17,7 @@ struct SystemCalls {
             guard let router else { return attempt.finish(.upstreamTimeout) }
             do throws(GRPCStatus) {
                 let timeout = Nanoseconds.milliseconds(UInt64(clamping: task.timeoutMilliseconds))
-                router.call(try Self.request(in: start, namespace), timeout: timeout) {
+                router.call(try Self.request(in: start, namespace, router), timeout: timeout) {
                     attempt.finish(Self.outcome($0))
                 }
             } catch {
@@ -26,12 +26,12 @@ struct SystemCalls {
         }
     }
 
-    /// Checks it like a request that comes over the wire.
-    private static func request(in start: Temporal.StartOperationRequest, _ namespace: String) throws(GRPCStatus)
-        -> Request
+    /// Checks the request like one that comes over the wire.
+    private static func request(in start: Temporal.StartOperationRequest, _ namespace: String, _ router: Router)
+        throws(GRPCStatus) -> Request
     {
         let bytes = (try? Temporal.Payload(decoding: start.payload))?.data ?? []
-        if let refusal = bytes.withUnsafeBytes({ PublicCall.checks[Request.methodPath]?.refusal(of: $0) }) {
+        if let refusal = bytes.withUnsafeBytes({ router.requestCheck(Request.methodPath)?($0) }) {
             throw refusal.status
         }
         guard var request = try? Request(decoding: bytes) else {

@@ -5,7 +5,7 @@ import RaftoralEngine
 enum RetryAfter {
     private static let months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(separator: " ")
 
-    /// For how long the server asks to wait. 0: it does not, or the header is malformed.
+    /// Returns how long the server asks to wait, or 0 if it does not ask or the header is malformed.
     static func milliseconds(in fields: HTTPFields, now: Int64) -> Int64 {
         guard let text = fields.value(of: "retry-after"), !text.isEmpty else { return 0 }
         if text.utf8.allSatisfy({ (0x30...0x39).contains($0) }) { return Int64(UInt32(text) ?? .max) * 1_000 }
@@ -14,7 +14,7 @@ enum RetryAfter {
         return max(0, end - (fields.value(of: "date").flatMap(milliseconds(ofDate:)) ?? now))
     }
 
-    /// Of any of the three formats of RFC 9110, 5.6.7.
+    /// Reads any of the three formats of RFC 9110, 5.6.7.
     private static func milliseconds(ofDate text: String) -> Int64? {
         var words = Array(text.split { " ,-:".contains($0) }.dropFirst().prefix(6))
         guard words.count == 6 else { return nil }

@@ -32,7 +32,7 @@ final class CallLine {
         fileprivate let path: Path
         fileprivate let startedAt: Nanoseconds
         fileprivate let isToSilent: Bool
-        /// The largest request and response, until the request is known.
+        /// A call counts as the largest request and response until its request is known.
         fileprivate var byteCount = 2 * NexusCall.responseByteCountMax
 
         fileprivate init(_ attempt: NexusAttempt, _ origin: Origin, _ path: Path, now: Nanoseconds) {
@@ -48,7 +48,7 @@ final class CallLine {
         var routes: [String: Route] = [:]
         /// The paths with attempts. The origin is in the node's line as long as this is not empty.
         var line: Deque<Path> = []
-        /// Of its calls.
+        /// The calls that are under way began at these times.
         var startTimes: [Nanoseconds] = []
 
         init(_ name: String, isSilent: Bool) { (self.name, self.isSilent) = (name, isSilent) }
@@ -65,7 +65,7 @@ final class CallLine {
     fileprivate final class Path {
         let name: String
         let route: Route
-        /// Some of them may be withdrawn.
+        /// Some of these attempts may be withdrawn.
         var attempts: Deque<NexusAttempt> = []
         var (withdrawnCount, openCount, hasAnswered, isInLine) = (0, 0, false, false)
 
@@ -74,7 +74,7 @@ final class CallLine {
 
     private var origins: [String: Origin] = [:]
     private var line: Deque<Origin> = []
-    /// It outlasts the waits between attempts, in which a server has no `Origin`.
+    /// This set outlasts the waits between attempts, in which a server has no `Origin`.
     private var silentNames: Set<String> = []
     private(set) var openCount = 0
     private var silentCount = 0
@@ -98,7 +98,7 @@ final class CallLine {
         path.isInLine = true
     }
 
-    /// Nil: no attempt may call now. That changes with `add`, `shrink` and `end`, and with time.
+    /// Returns nil if no attempt may call now. That changes with `add`, `shrink` and `end`, and with time.
     func next(now: Nanoseconds) -> Call? {
         guard openCount < Self.outsideCallCountMax,
             byteCount + 2 * NexusCall.responseByteCountMax <= Self.outsideByteCountMax

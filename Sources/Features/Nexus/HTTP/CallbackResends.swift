@@ -37,7 +37,7 @@ struct CallbackResends {
         }
     }
 
-    /// Nil: the namespace does not have the run that the request names.
+    /// Returns nil if the namespace does not have the run that the request names.
     private static func page(
         _ request: ResendCallbacksRequest, after: LogIndex, in namespace: Namespace.Number, _ group: GroupID,
         _ database: StateDatabase

@@ -7,8 +7,8 @@ extension Temporal.NexusLink {
     private static let typePrefix = "temporal.api.common.v1.Link."
     private static let urlPrefix = "temporal:///"
 
-    /// Nil: no URL stands for such a link.
-    package init?(_ link: Temporal.Link) {
+    /// Returns nil if no URL stands for such a link.
+    init?(_ link: Temporal.Link) {
         var query: [(name: String, value: String)] = []
         let (type, path): (String, [String])
         switch link.variant {
@@ -44,8 +44,8 @@ extension Temporal.NexusLink {
                 + (query.isEmpty ? "" : "?" + parameters), type: Self.typePrefix + type)
     }
 
-    /// Nil: it is malformed, or refers to something outside of Temporal's API.
-    package var link: Temporal.Link? {
+    /// The link is nil if the URL is malformed, or refers to something outside of Temporal's API.
+    var link: Temporal.Link? {
         guard url.hasPrefix(Self.urlPrefix), type.hasPrefix(Self.typePrefix) else { return nil }
         let parts = url.utf8.dropFirst(Self.urlPrefix.utf8.count).split(separator: UInt8(ascii: "?"), maxSplits: 1)
         let path = (parts.first?.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false) ?? []).map {
@@ -96,7 +96,7 @@ extension Temporal.EventType {
         (Int32(0)...100).map { (Self(rawValue: $0).linkName.lowercased(), Self(rawValue: $0)) }
     ) { first, _ in first }
 
-    /// Such as `WorkflowExecutionStarted`.
+    /// Links spell a type like `WorkflowExecutionStarted`.
     fileprivate var linkName: String {
         if case .unrecognized = self { return "Unspecified" }
         let name = "\(self)"

@@ -22,7 +22,7 @@ struct NexusRoutes {
     let workflows: Workflows
     unowned let router: Router
 
-    /// False: the path is none of Nexus.
+    /// Returns false if the path does not belong to Nexus.
     func serve(_ exchange: HTTPExchange, _ target: RequestTarget) -> Bool {
         let names = target.names
         func has(_ pattern: String) -> Bool {

@@ -1,9 +1,9 @@
 import RaftoralEngine
 import RaftoralTemporalMessages
 
-// What the description of a workflow says of its operations and its callbacks.
+// The description of a workflow lists its operations and its callbacks.
 extension PendingOperation {
-    package var info: Temporal.PendingNexusOperationInfo {
+    var info: Temporal.PendingNexusOperationInfo {
         Temporal.PendingNexusOperationInfo(
             endpoint: scheduled.endpoint, service: scheduled.service, operation: scheduled.operation,
             operationID: token, scheduleToCloseTimeout: scheduled.scheduleToCloseTimeout,
@@ -27,14 +27,14 @@ extension OperationCancellation {
 
     private var state: Temporal.NexusOperationCancellationState {
         if attempts.dueMilliseconds > 0 { return attempts.isBackingOff ? .backingOff : .scheduled }
-        // It waits for the start of its operation.
+        // The cancellation waits for the start of its operation.
         if attempts.endedCount == 0 { return .unspecified }
         return attempts.lastFailure.isEmpty ? .succeeded : .failed
     }
 }
 
 extension PendingCallback {
-    package var info: Temporal.CallbackInfo {
+    var info: Temporal.CallbackInfo {
         Temporal.CallbackInfo(
             callback: callback,
             trigger: .init(

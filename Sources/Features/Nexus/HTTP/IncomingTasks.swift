@@ -6,7 +6,7 @@ import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-/// On the leader: gives the request of a caller over HTTP to a worker, and its answer back. Nothing is logged; the caller retries.
+/// The leader gives the request of a caller over HTTP to a worker, and its answer back. Nothing is logged; the caller retries.
 final class IncomingTasks {
     /// Nexus requests over HTTP that wait for workers.
     static let incomingTaskCountMax = 1_000
@@ -16,10 +16,11 @@ final class IncomingTasks {
     static let incomingTaskMillisecondsMax: Int64 = 60_000
 
     private let workflows: Workflows
+    private let queues: NexusQueues
     private var count = 0
     private var byteCount = 0
 
-    init(_ workflows: Workflows) { self.workflows = workflows }
+    init(_ workflows: Workflows, _ queues: NexusQueues) { (self.workflows, self.queues) = (workflows, queues) }
 
     func run(_ call: any ServiceCall, _ asked: RunNexusTaskRequest) {
         guard let request = try? Temporal.NexusRequest(decoding: asked.request), request.variant != nil else {
@@ -60,6 +61,6 @@ final class IncomingTasks {
             })
         open = (attempt, clock.schedule(after: timeout) { end(.upstreamTimeout) }, request)
         call.onCancel = { end(.upstreamTimeout) }
-        workflows.nexus.workerCarrier.carry(attempt)
+        queues.carry(attempt)
     }
 }

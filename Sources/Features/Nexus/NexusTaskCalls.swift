@@ -3,21 +3,32 @@ import RaftoralEngine
 import RaftoralProtoJSON
 import RaftoralRouter
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
-// What the workers behind Nexus endpoints ask and report. All of it reaches the leader.
-extension TemporalService {
-    private var queues: NexusQueues { workflows.nexus.queues }
+/// Serves the polls and reports of the workers behind Nexus endpoints. All of them reach the leader.
+struct NexusTaskCalls {
+    let workflows: Workflows
+    let queues: NexusQueues
+
+    func register(on router: Router) {
+        let service = TemporalService(workflows: workflows)
+        let find = { service.findNamespace(number: NexusTaskToken.namespace(of: $0), $1, $2) }
+        service.screenPolls(router.serve(pollNexusTaskQueue))
+        router.serve(respondNexusTaskCompleted).findingNamespace(by: find)
+        router.serve(respondNexusTaskFailed).findingNamespace(by: find)
+    }
 
     func pollNexusTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollNexusTaskQueueRequest) {
+        let namespace = workflows.engine.namespaces[request.namespaceName]?.number ?? .max
         for heartbeat in request.workerHeartbeat {
-            dispatcher.workers.recordLast(heartbeat, in: namespaceNumber, now: dispatcher.now)
+            workflows.workers.recordLast(heartbeat, in: namespace, now: workflows.node.clock.now)
         }
-        let poller = request.poller(call, .nexus, in: namespaceNumber)
-        workflows.admitPoll(poller, .nexus, request.deploymentOptions, namespace) { queues.poll(poller) }
+        let poller = request.poller(call, .nexus, in: namespace)
+        workflows.admitPoll(poller, .nexus, request.deploymentOptions, request.namespaceName) { queues.poll(poller) }
     }
 
     func respondNexusTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondNexusTaskCompletedRequest) {
-        guard let task = task(request.taskToken, call) else { return }
+        guard let task = task(request.taskToken, in: request.namespaceName, call) else { return }
         let outcome: NexusOutcome? =
             switch request.response?.variant {
             case .startOperation(let start) where !task.isCancellation: NexusOutcome(start)
@@ -33,21 +44,21 @@ extension TemporalService {
     func respondNexusTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondNexusTaskFailedRequest) {
         let failure = request.failure.isEmpty ? request.error?.temporalFailure : request.failure
         guard let failure else { return call.fail(.invalidArgument, "the request has neither a failure nor an error") }
-        guard task(request.taskToken, call) != nil else { return }
+        guard task(request.taskToken, in: request.namespaceName, call) != nil else { return }
         finish(request.taskToken, with: NexusOutcome(handlerFailure: failure), call)
     }
 
-    /// Nil: the call has failed.
-    private func task(_ token: [UInt8], _ call: any ServiceCall) -> NexusQueues.HandedOut? {
-        guard token.count == NexusQueues.tokenByteCount else {
-            refuse(token: token, call)
+    /// Returns nil if the call has failed.
+    private func task(_ token: [UInt8], in namespace: String, _ call: any ServiceCall) -> NexusQueues.HandedOut? {
+        guard NexusTaskToken.namespace(of: token) != nil else {
+            TemporalService(workflows: workflows, namespace: namespace).refuse(token: token, call)
             return nil
         }
         guard let task = queues.handedOut[token] else {
             call.fail(.notFound, "Nexus task not found: it is answered, its time is up, or another node leads")
             return nil
         }
-        let isOwn = task.namespace == namespaceNumber
+        let isOwn = task.namespace == workflows.engine.namespaces[namespace]?.number ?? .max
         return call.accept(unless: isOwn ? nil : "Operation requested with a token from a different namespace.")
             ? task : nil
     }
@@ -87,7 +98,7 @@ extension Temporal.HandlerError {
 }
 
 extension Temporal.NexusFailure {
-    /// - Parameter depth: of the causes that are kept.
+    /// - Parameter depth: the number of causes that are kept.
     fileprivate func json(depth: Int = 20) -> NexusFailureJSON {
         let inner = cause.isEmpty || depth == 0 ? nil : try? Self(decoding: cause)
         return NexusFailureJSON(

@@ -4,25 +4,19 @@ import RaftoralCluster
 import RaftoralEngine
 import RaftoralRouter
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
-/// Carries attempts to the workers that poll for Nexus tasks. Lives in the leader's memory.
-final class NexusQueues: NexusCarrier {
-    final class Queue {
-        /// Has the pollers and the rates, and never a task.
+/// Carries attempts to the workers that poll for Nexus tasks. It lives in the leader's memory.
+final class NexusQueues: FeatureQueues {
+    private final class Queue {
+        /// This queue has the pollers and the rates, and never a task.
         let workers: TaskQueue
-        /// Some of them may be withdrawn.
-        fileprivate var attempts: Deque<NexusAttempt> = []
-        fileprivate var withdrawnCount = 0
-        fileprivate var isMatching = false
+        /// Some of these attempts may be withdrawn.
+        var attempts: Deque<NexusAttempt> = []
+        var withdrawnCount = 0
+        var isMatching = false
 
-        fileprivate init(_ key: TaskQueueKey) { workers = TaskQueue(key) }
-
-        /// Of the attempts in memory.
-        func count(into backlog: inout Backlog) {
-            for attempt in attempts where !attempt.isWithdrawn {
-                backlog.add(level: TaskPriority.standardLevel, dueMilliseconds: attempt.dueMilliseconds)
-            }
-        }
+        init(_ key: TaskQueueKey) { workers = TaskQueue(key) }
     }
 
     /// A task that a worker has.
@@ -33,11 +27,9 @@ final class NexusQueues: NexusCarrier {
         fileprivate let timer: any ScheduledTimer
     }
 
-    static let tokenByteCount = 16
-
     private let tasks: TaskDispatcher
-    private(set) var queues: [TaskQueueKey: Queue] = [:]
-    /// By their task tokens, which cannot be guessed: an answer changes a run in the caller's namespace.
+    private var queues: [TaskQueueKey: Queue] = [:]
+    /// The keys are task tokens, which cannot be guessed: an answer changes a run in the caller's namespace.
     private(set) var handedOut: [[UInt8]: HandedOut] = [:]
     private lazy var polls = Polls(
         on: node, refusal: "polls for Nexus tasks are waiting here (node.pollCountMax): try again later"
@@ -50,8 +42,12 @@ final class NexusQueues: NexusCarrier {
 
     private var node: NodeContext { tasks.node }
 
-    static func key(_ namespace: Namespace.Number, name: String) -> TaskQueueKey {
-        TaskQueueKey(namespace, name: name, kind: .activity)
+    func workers(of key: TaskQueueKey) -> TaskQueue? { queues[key]?.workers }
+
+    func countTasks(of key: TaskQueueKey, into backlog: inout Backlog) {
+        for attempt in queues[key]?.attempts ?? [] where !attempt.isWithdrawn {
+            backlog.add(level: TaskPriority.standardLevel, dueMilliseconds: attempt.dueMilliseconds)
+        }
     }
 
     private func queue(_ key: TaskQueueKey) -> Queue {
@@ -64,8 +60,8 @@ final class NexusQueues: NexusCarrier {
 
     func carry(_ attempt: NexusAttempt) {
         guard case .worker(let worker)? = attempt.target else { return }
-        let key = Self.key(tasks.engine.namespaces[worker.namespace]?.number ?? .max, name: worker.taskQueue)
-        let queue = destination(key)
+        let namespace = tasks.engine.namespaces[worker.namespace]?.number ?? .max
+        let queue = destination(TaskQueueKey(namespace, name: worker.taskQueue, type: .nexus))
         queue.workers.added.count(now: tasks.now)
         queue.attempts.append(attempt)
         watch(attempt, in: queue)
@@ -76,7 +72,7 @@ final class NexusQueues: NexusCarrier {
         tasks.engine.namespaces[number: key.namespace]?.routing(of: key.name, .nexus)
     }
 
-    /// Of the version that gets the next attempt. An attempt belongs to no workflow id of this queue, so a ramp takes it by chance.
+    /// Returns the queue of the version that gets the next attempt. An attempt belongs to no workflow id of this queue, so a ramp takes it by chance.
     private func destination(_ key: TaskQueueKey) -> Queue {
         queue(key.of(routing(of: key)?.target(of: TaskRoute(hash: node.random.next()).bucket) ?? .unversioned))
     }
@@ -200,5 +196,18 @@ final class NexusQueues: NexusCarrier {
             !queue.attempts.isEmpty || !queue.workers.pollers.isEmpty
                 || queue.workers.polledAt > 0 && now <= queue.workers.polledAt + TaskDispatcher.pollerMemory
         }
+    }
+}
+
+/// The token of a Nexus task has the number of the worker's namespace, and 96 bits that cannot be guessed.
+enum NexusTaskToken {
+    static func make(in namespace: Namespace.Number, on node: NodeContext) -> [UInt8] {
+        let words = [UInt64(namespace) << 32 | node.makeSecretWord() >> 32, node.makeSecretWord()]
+        return words.map(\.bigEndian).withUnsafeBytes { Array($0) }
+    }
+
+    static func namespace(of token: [UInt8]) -> Namespace.Number? {
+        guard token.count == 2 * MemoryLayout<UInt64>.size else { return nil }
+        return token.prefix(4).reduce(0) { $0 << 8 | Namespace.Number($1) }
     }
 }

@@ -1,17 +1,17 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralStorage
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
 /// A completion callback as its carrier gets it.
-package struct CallbackTask {
-    package let callback: PendingCallback
-    package let outcome: NexusOutcome
-    package let namespace: String
-    package let workflowID: String
-    /// 0: the run has not ended.
-    package let closedMilliseconds: Int64
+struct CallbackTask {
+    let callback: PendingCallback
+    let outcome: NexusOutcome
+    let namespace: String
+    let workflowID: String
+    /// The time is 0 if the run has not ended.
+    let closedMilliseconds: Int64
 }
 
 // A callback that is due is a row like an attempt of an operation. The origin of its URL takes the place of the endpoint, and its
@@ -21,7 +21,7 @@ extension NexusRow.Lane {
 }
 
 extension TaskPosition {
-    /// From 1; 0: it is not that of a callback.
+    /// Callbacks count from 1. The position of an operation has 0.
     var callbackNumber: Int32 { Int32(clamping: max(0, -scheduledEventID)) }
 }
 
@@ -34,54 +34,51 @@ extension PendingCallback {
 
 extension Execution {
     var callbackRows: [NexusRow] {
-        openCallbacks.compactMap { place in
-            state.callbacks[place].dueAttempt.map {
+        openCallbacks.compactMap { index in
+            state.callbacks[index].dueAttempt.map {
                 NexusRow(
-                    lane: .init(namespace: state.namespace, endpoint: UTF8Key(state.callbacks[place].origin)),
+                    lane: .init(namespace: state.namespace, endpoint: UTF8Key(state.callbacks[index].origin)),
                     position: TaskPosition(
-                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: -Int64(place + 1)),
-                    path: state.callbacks[place].path)
+                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: -Int64(index + 1)),
+                    path: state.callbacks[index].path)
             }
         }
     }
 
-    /// Nil unless an attempt is due.
+    /// Returns nil unless an attempt is due.
     func task(ofCallback number: Int32) -> (DueAttempt, NexusTask)? {
-        let place = Int(number) - 1
-        guard openCallbacks.contains(place), let due = state.callbacks[place].dueAttempt else { return nil }
+        let index = Int(number) - 1
+        guard openCallbacks.contains(index), let due = state.callbacks[index].dueAttempt else { return nil }
         var task = NexusTask(request: .init(), timeoutMilliseconds: NexusTask.attemptMillisecondsMax)
         task.callback = CallbackTask(
-            callback: state.callbacks[place], outcome: outcome(for: state.callbacks[place]), namespace: namespace,
+            callback: state.callbacks[index], outcome: outcome(for: state.callbacks[index]), namespace: namespace,
             workflowID: request.workflowID, closedMilliseconds: state.closedMilliseconds)
         return (due, task)
     }
 
     var failingCallbackRows: [TaskRow] {
-        openCallbacks.filter { state.callbacks[$0].attempts.endedCount >= 2 }.map { place in
-            let callback = state.callbacks[place]
+        openCallbacks.filter { state.callbacks[$0].attempts.endedCount >= 2 }.map { index in
+            let callback = state.callbacks[index]
             let since = isRunning ? callback.registeredMilliseconds : state.closedMilliseconds
-            return TaskRow(
-                key: [
-                    .integer(Int64(state.namespace)), .text(""), .integer(FailingCallbacks.kind), .integer(0),
-                    .text(callback.origin), .integer(since), .number(id.index.rawValue), .integer(Int64(place)),
-                ], content: NexusRow.noContent)
+            let position = TaskPosition(dueMilliseconds: since, run: id.index, scheduledEventID: Int64(index))
+            return TaskRow(state.namespace, kind: FailingCallbacks.kind, lane: callback.origin, position)
         }
     }
 }
 
 /// The callbacks of a namespace to one origin that have failed twice and are tried again. Each is a row of `run_tasks`.
-package struct FailingCallbacks: Sendable {
+struct FailingCallbacks: Sendable {
     /// Failing callbacks of a namespace that a diagnosis counts.
     static let failingCallbackCountMax: Int64 = 100_000
     fileprivate static let kind: Int64 = 90
     private static let rows = "FROM run_tasks WHERE namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0"
 
-    package let namespace: Namespace.Number
-    package let origin: String
-    package let count: Int64
+    let namespace: Namespace.Number
+    let origin: String
+    let count: Int64
 
-    /// The origins with most of them.
-    package static func read(of namespace: Namespace.Number, count: Int, in database: StateDatabase)
+    /// Returns the origins with the most failing callbacks.
+    static func read(of namespace: Namespace.Number, count: Int, in database: StateDatabase)
         throws(StorageError) -> [Self]
     {
         var found: [Self] = []
@@ -92,10 +89,10 @@ package struct FailingCallbacks: Sendable {
         return found
     }
 
-    package func oldest(_ count: Int, in database: StateDatabase) throws(StorageError)
-        -> [(run: LogIndex, place: Int, sinceMilliseconds: Int64)]
+    func oldest(_ count: Int, in database: StateDatabase) throws(StorageError)
+        -> [(run: LogIndex, index: Int, sinceMilliseconds: Int64)]
     {
-        var found: [(run: LogIndex, place: Int, sinceMilliseconds: Int64)] = []
+        var found: [(run: LogIndex, index: Int, sinceMilliseconds: Int64)] = []
         try database.each(
             "SELECT run, event, due_ms \(Self.rows) AND fairness_key = ? ORDER BY due_ms, run, event LIMIT ?",
             [.integer(Int64(namespace)), .text(origin), .integer(Int64(count))]

@@ -3,11 +3,12 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralStorage
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
-/// Gives each attempt of a Nexus operation that is due to a carrier, and logs its outcome. Works only on the leader.
+/// Gives each attempt of a Nexus operation that is due to a carrier, and logs its outcome. It works only on the leader.
 ///
 /// The log does not say that an attempt has begun. The next leader finds it in the state store, and repeats it with the same request id.
-package final class NexusDispatcher: GroupService {
+final class NexusDispatcher: EffectJob {
     /// Attempts of Nexus operations from one namespace to one endpoint that are under way or in the leader's memory. Further ones wait
     /// on disk.
     private static let openCountMax = 1_000
@@ -17,10 +18,10 @@ package final class NexusDispatcher: GroupService {
 
     private final class Lane {
         let key: NexusRow.Lane
-        /// Without those that have overtaken others, which have as much room again.
+        /// This count excludes attempts that have overtaken others, which have as much room again.
         var openCount = 0
         var overtakingCount = 0
-        /// Of both kinds.
+        /// These counts include the overtaking attempts.
         var routeCounts: [String: Int] = [:]
         /// The store may have attempts that are not open.
         var hasUnread = false
@@ -35,7 +36,7 @@ package final class NexusDispatcher: GroupService {
         let route: String
         let overtakes: Bool
         var attempt: NexusAttempt?
-        /// As it was when the carrier took it.
+        /// This attempt was due when the carrier took it.
         var due: DueAttempt?
 
         init(_ row: NexusRow, _ lane: Lane, overtakes: Bool) {
@@ -50,16 +51,14 @@ package final class NexusDispatcher: GroupService {
         }
     }
 
-    /// For endpoints and callbacks with a URL.
-    package var externalCarrier: (any NexusCarrier)?
-    var systemCalls = SystemCalls()
-    let queues: NexusQueues
+    private let queues: NexusQueues
+    private let urls: URLCarrier
+    private let systemCalls: SystemCalls
     private let group: any Group
-    private let machine: EngineMachine
     private let runs: Runs
     private let tasks: TaskDispatcher
     private var lanes: [NexusRow.Lane: Lane] = [:]
-    /// By run.
+    /// The open attempts of each run.
     private var opens: [LogIndex: [Open]] = [:]
     /// The term in which this node leads; 0 when it does not.
     private var term: UInt64 = 0
@@ -67,15 +66,12 @@ package final class NexusDispatcher: GroupService {
     /// The store may have lanes that `lanes` lacks.
     private var mustSearch = false
 
-    init(_ group: any Group, _ machine: EngineMachine, _ runs: Runs, _ tasks: TaskDispatcher) {
-        (self.group, self.machine, self.runs, self.tasks) = (group, machine, runs, tasks)
-        queues = NexusQueues(tasks)
+    init(_ workflows: Workflows, _ queues: NexusQueues, _ urls: URLCarrier, _ systemCalls: SystemCalls) {
+        (group, runs, tasks) = (workflows.group, workflows.runs, workflows.dispatcher)
+        (self.queues, self.urls, self.systemCalls) = (queues, urls, systemCalls)
     }
 
-    private var engine: ExecutionMachine { machine.engine }
-
-    /// For endpoints with a task queue.
-    package var workerCarrier: any NexusCarrier { queues }
+    private var engine: ExecutionMachine { tasks.engine }
 
     // MARK: - Following the group
 
@@ -90,9 +86,9 @@ package final class NexusDispatcher: GroupService {
         for case .nexusChanged(let index) in effects { follow(index) }
     }
 
-    package func tick() { follow() }
+    func tick() { follow() }
 
-    package func reconcile(now: Nanoseconds) {
+    func reconcile(now: Nanoseconds) {
         if mustSearch { search() }
         for key in lanes.keys.ordered() { lanes[key].map(read) }
         queues.sweep(now: now)
@@ -105,7 +101,7 @@ package final class NexusDispatcher: GroupService {
         (term, endpointRevision) = (leading, engine.endpoints.revision)
         for open in opens.keys.ordered().flatMap({ opens[$0] ?? [] }) {
             guard let attempt = open.attempt else { continue }
-            // One that waits for a former target is read again, for the present one.
+            // An attempt that waits for a former target is read again, for the present one.
             guard !isSameTerm || !attempt.isTaken && attempt.target != target(of: open.lane) else { continue }
             open.lane.hasUnread = true
             close(open)
@@ -222,15 +218,13 @@ package final class NexusDispatcher: GroupService {
         if lane.key.endpoint.text == SystemEndpoint.key, let namespace = engine.namespaces[number: lane.key.namespace] {
             return systemCalls.carry(attempt, in: namespace.name)
         }
-        let carrier: (any NexusCarrier)? =
-            switch attempt.target {
-            case .worker: queues
-            case .external: externalCarrier
-            case nil: nil
+        switch attempt.target {
+        case .worker: queues.carry(attempt)
+        case .external: urls.carry(attempt)
+        case nil:
+            attempt.take { task in
+                if task != nil { attempt.finish(.handlerError(type: "NOT_FOUND", message: "endpoint not registered")) }
             }
-        if let carrier { return carrier.carry(attempt) }
-        attempt.take { task in
-            if task != nil { attempt.finish(.handlerError(type: "NOT_FOUND", message: "endpoint not registered")) }
         }
     }
 
@@ -266,7 +260,9 @@ package final class NexusDispatcher: GroupService {
             return body(nil)
         }
         open.due = due
-        if tasks.injectedBugs.contains(.changesRequestIDs) { operation.scheduled.requestID += "\(due.number)" }
+        if group.node.configuration.injectedBugs.contains(.changesRequestIDs) {
+            operation.scheduled.requestID += "\(due.number)"
+        }
         body(NexusTask(operation, due, of: run, engine.endpoints, now: group.milliseconds))
     }
 

@@ -7,7 +7,7 @@ import RaftoralTransport
 import RaftoralWorkflows
 
 /// Carries attempts of operations and callbacks to URLs, in the order of `CallLine`. Only the leader gets attempts.
-final class URLCarrier: NexusCarrier, GroupService {
+final class URLCarrier: GroupService {
     private enum Ending: String, CaseIterable { case succeeded, retried, failed }
 
     private let node: NodeContext
@@ -85,7 +85,7 @@ final class URLCarrier: NexusCarrier, GroupService {
         }
     }
 
-    /// Where handlers send the results of operations that they complete later.
+    /// Handlers send the results of operations that they complete later to this URL.
     private var completionURL: String {
         let own = "\(node.environment.network is TLSNetwork ? "https" : "http")://\(node.address)"
         let base = try? OutsideURL(node.configuration.advertisedURL ?? own)

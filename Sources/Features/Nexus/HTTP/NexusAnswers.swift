@@ -45,7 +45,7 @@ extension HTTPExchange {
         }
     }
 
-    /// - Parameter type: of a handler error.
+    /// - Parameter type: the type of a handler error.
     func fail(_ type: String, _ message: String) {
         let fields: HTTPFields = type == "UNAUTHENTICATED" ? [("www-authenticate", "Bearer")] : []
         answer(Self.status(of: type), fields, Self.json(NexusFailureJSON(handlerError: type, message).json))

@@ -1,10 +1,11 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralStorage
+import RaftoralWorkflows
 
 /// An attempt of a Nexus operation that is due, as a row of `run_tasks`. Such a row has no queue, and its endpoint in the place of the
 /// fairness key: an endpoint may get another target while the attempt waits.
-struct NexusRow: Sendable {
+struct NexusRow: RunIndex, Sendable {
     /// The attempts of one namespace for one endpoint. They leave in order.
     struct Lane: Hashable, Comparable, Sendable {
         let namespace: Namespace.Number
@@ -19,7 +20,7 @@ struct NexusRow: Sendable {
 
     let lane: Lane
     let position: TaskPosition
-    /// As `NexusAttempt.path`, in the column `poll`. Rows of release 0.3.0 have none.
+    /// The column `poll` has `NexusAttempt.path`. Rows of release 0.3.0 have none.
     let path: String
 
     /// The beginning of the path of a URL by which the leader tells the receivers behind one server apart.
@@ -28,18 +29,15 @@ struct NexusRow: Sendable {
     private static let kind: Int64 = 5
     private static let condition = "namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0 AND fairness_key"
 
-    /// The columns that only the tasks of workers use.
-    static let noContent: [StateValue] = [.integer(0), .integer(0), .null, .null, .null, .integer(0)]
-
-    var taskRow: TaskRow {
-        TaskRow(
-            key: [
-                .integer(Int64(lane.namespace)), .text(""), .integer(Self.kind), .integer(0), .text(lane.endpoint.text),
-                .integer(position.dueMilliseconds), .number(position.run.rawValue), .integer(position.scheduledEventID),
-            ], content: [.integer(0), .integer(0), .text(path), .null, .null, .integer(0)])
+    static func addTaskRows(of run: Execution, to rows: inout [TaskRow]) {
+        guard !run.state.operations.isEmpty || !run.state.callbacks.isEmpty else { return }
+        rows += run.nexusRows.map {
+            TaskRow($0.lane.namespace, kind: kind, lane: $0.lane.endpoint.text, $0.position, poll: .text($0.path))
+        }
+        rows += run.failingCallbackRows
     }
 
-    /// The lanes that have attempts. Each takes one seek.
+    /// Returns the lanes that have attempts. Each takes one seek.
     static func lanes(of namespaces: [Namespace.Number], in database: StateDatabase) throws(StorageError) -> [Lane] {
         var lanes: [Lane] = []
         for namespace in namespaces {
@@ -55,7 +53,7 @@ struct NexusRow: Sendable {
         return lanes
     }
 
-    /// The oldest ones.
+    /// Returns the oldest attempts of the lane.
     static func read(_ lane: Lane, count: Int, in database: StateDatabase) throws(StorageError) -> [Self] {
         var rows: [Self] = []
         try database.each(

@@ -5,7 +5,7 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-// Callbacks that keep failing. Their runs have mostly ended, so they have no wait, and a filter finds them only by their ids.
+// The overview reports callbacks that keep failing. Their runs have mostly ended, so they have no wait, and a filter finds them only by their ids.
 extension WaitSurvey {
     /// Origins of failing callbacks that the overview explains for each namespace.
     private static let callbackOriginCountMax = 10
@@ -34,9 +34,9 @@ extension WaitSurvey {
     private func problem(of callbacks: FailingCallbacks, in namespace: String) throws(StorageError) -> WorkflowProblem?
     {
         let rows = try callbacks.oldest(Self.namedRunCountMax, in: database)
-        guard let first = rows.first, let run = try run(first.run), run.state.callbacks.indices.contains(first.place)
+        guard let first = rows.first, let run = try run(first.run), run.state.callbacks.indices.contains(first.index)
         else { return nil }
-        let attempts = run.state.callbacks[first.place].attempts
+        let attempts = run.state.callbacks[first.index].attempts
         let message = ((try? Temporal.Failure(decoding: attempts.lastFailure))?.message ?? "").shortened(to: 200)
         var problem = WorkflowProblem(
             reason: .callbackFails, namespace: namespace, count: UInt64(clamping: callbacks.count),

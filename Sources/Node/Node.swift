@@ -14,11 +14,11 @@ public typealias NodeConfiguration = RaftoralCluster.NodeConfiguration
 /// One member of a cluster. Confined to one loop.
 public final class Node {
     /// Each line adds the commands, tables, calls and jobs of one feature.
-    static let features: [any Feature.Type] = [
+    static let features: [any FeatureCalls.Type] = [
         Visibility.self,
-        NamespaceManagement.self,
-        QueueManagement.self,
-        ActivityManagement.self,
+        NamespaceCalls.self,
+        QueueCalls.self,
+        ActivityCalls.self,
         WorkerDeployments.self,
         Batches.self,
         Nexus.self,
@@ -87,7 +87,7 @@ public final class Node {
     private static func machines(_ configuration: NodeConfiguration, report: @escaping @Sendable (String) -> Void)
         -> StateMachines
     {
-        EngineMachine.machines(features: features, configuration, report: report)
+        EngineMachine.machines(features: features.compactMap { $0 as? any Feature.Type }, configuration, report: report)
     }
 
     /// Leaves in order: no new calls, leadership handed over, calls in flight finished, all within `grace`.

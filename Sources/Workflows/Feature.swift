@@ -3,9 +3,14 @@ import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
 
-/// A part of the product with its own commands, tables, calls and jobs. An instance is the feature's replicated state in one group.
-/// `Node.features` lists all of them. Only `init` and `start` have no default.
-package protocol Feature: Component, SendableMetatype {
+/// The calls and jobs of a part of the product. `Node.features` lists all of them.
+package protocol FeatureCalls: SendableMetatype {
+    /// Serves the feature's calls, and adds its jobs.
+    static func start(in workflows: Workflows, _ router: Router)
+}
+
+/// A feature that also has commands or tables. An instance is its replicated state in one group. Only `init` has no default.
+package protocol Feature: FeatureCalls, Component {
     static var tables: Tables { get }
     /// Keeps rows for each run in these tables.
     static var runIndex: (any RunIndex.Type)? { get }
@@ -16,8 +21,6 @@ package protocol Feature: Component, SendableMetatype {
     init(_ stored: StoredState?, in engine: ExecutionMachine) throws
     /// Adds the rows that have changed since the last batch; all rows if the batch replaces the machine.
     func fill(_ batch: inout StateBatch, from engine: ExecutionMachine)
-    /// Serves the feature's calls, and adds its jobs.
-    static func start(in workflows: Workflows, _ router: Router)
 }
 
 extension Feature {

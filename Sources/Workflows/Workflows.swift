@@ -108,6 +108,18 @@ package final class Workflows: GroupService {
         }
     }
 
+    /// Serves a method that proposes one command and has an empty answer.
+    /// - Parameter problem: says why a request is invalid.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    package func serve<Request: MethodRequest>(
+        _: Request.Type, unless problem: @escaping (Request) -> String? = { _ in nil },
+        command: @escaping (Request) -> ExecutionCommand
+    ) {
+        router?.serve { [self] (call, request: Request) in
+            if call.accept(unless: problem(request)) { execute(command(request), in: request.namespaceName, for: call) }
+        }
+    }
+
     /// As the other `execute`, for the commands of Raftoral's own API.
     func execute(_ command: Command, for call: any ServiceCall, response: @escaping (CommandResult) -> [UInt8]?) {
         group.propose(command) { outcome in

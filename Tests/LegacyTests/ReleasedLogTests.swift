@@ -40,10 +40,7 @@ final class ReleasedLogTests: XCTestCase {
 
     /// Applies the entries to an empty machine. An answer may have more fields than the recorded one.
     private func differences(in entries: [RecordedEntry]) throws -> [String] {
-        let features: [any Feature.Type] = [
-            NamespaceManagement.self, QueueManagement.self, ActivityManagement.self, WorkerDeployments.self,
-            Batches.self, Nexus.self, Schedules.self,
-        ]
+        let features: [any Feature.Type] = [WorkerDeployments.self, Batches.self, Nexus.self, Schedules.self]
         // This machine has no store, so all runs must fit into its cache.
         var limits = WorkflowLimits()
         limits.cacheByteCountMax = 1 << 40

@@ -11,26 +11,14 @@ struct ActivityControls: NamespaceService {
     var namespace = defaultNamespace
 
     func register(on router: Router) {
-        serve(Self.pauseActivityExecution, on: router)
-        serve(Self.unpauseActivityExecution, on: router)
-        serve(Self.resetActivityExecution, on: router)
+        workflows.serve(Temporal.PauseActivityExecutionRequest.self) { .pauseActivity(.init(request: $0)) }
+        workflows.serve(Temporal.UnpauseActivityExecutionRequest.self) { .unpauseActivity(.init(request: $0)) }
+        workflows.serve(Temporal.ResetActivityExecutionRequest.self) { .resetActivity(.init(request: $0)) }
         serve(Self.updateActivityExecutionOptions, on: router)
         serve(Self.pauseActivity, on: router)
         serve(Self.unpauseActivity, on: router)
         serve(Self.resetActivity, on: router)
         serve(Self.updateActivityOptions, on: router)
-    }
-
-    func pauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.PauseActivityExecutionRequest) {
-        execute(.pauseActivity(.init(request: request)), for: call)
-    }
-
-    func unpauseActivityExecution(_ call: any ServiceCall, _ request: Temporal.UnpauseActivityExecutionRequest) {
-        execute(.unpauseActivity(.init(request: request)), for: call)
-    }
-
-    func resetActivityExecution(_ call: any ServiceCall, _ request: Temporal.ResetActivityExecutionRequest) {
-        execute(.resetActivity(.init(request: request)), for: call)
     }
 
     func updateActivityExecutionOptions(

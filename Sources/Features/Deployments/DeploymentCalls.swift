@@ -29,9 +29,11 @@ struct DeploymentCalls {
     /// - Parameter response: gets the routing before the command, and the conflict token after it.
     private func execute(
         _ action: ExecutionCommand.Deployment.Action, in namespace: String, for call: any ServiceCall,
-        response: @escaping (DeploymentRouting, [UInt8]) -> any WireMessage
+        response: ((DeploymentRouting, [UInt8]) -> any WireMessage)? = nil
     ) {
-        workflows.execute(workflows.command(action, in: namespace), in: namespace, for: call) { result in
+        let command = workflows.command(action, in: namespace)
+        guard let response else { return workflows.execute(command, in: namespace, for: call) }
+        workflows.execute(command, in: namespace, for: call) { result in
             guard case .routed(let before, let token) = result else { return nil }
             return response(before, token)
         }
@@ -87,9 +89,7 @@ struct DeploymentCalls {
 
     func delete(_ call: any ServiceCall, _ request: Temporal.DeleteWorkerDeploymentRequest) {
         guard call.accept(unless: Validation.deployment(request.deploymentName)) else { return }
-        execute(.delete(request), in: request.namespaceName, for: call) { _, _ in
-            Temporal.DeleteWorkerDeploymentResponse()
-        }
+        execute(.delete(request), in: request.namespaceName, for: call)
     }
 
     func setManager(_ call: any ServiceCall, _ request: Temporal.SetWorkerDeploymentManagerRequest) {
@@ -171,9 +171,7 @@ struct DeploymentCalls {
 
     func createVersion(_ call: any ServiceCall, _ request: Temporal.CreateWorkerDeploymentVersionRequest) {
         guard call.accept(unless: Validation.version(request.deploymentVersion)) else { return }
-        execute(.createVersion(request), in: request.namespaceName, for: call) { _, _ in
-            Temporal.CreateWorkerDeploymentVersionResponse()
-        }
+        execute(.createVersion(request), in: request.namespaceName, for: call)
     }
 
     func describeVersion(_ call: any ServiceCall, _ request: Temporal.DescribeWorkerDeploymentVersionRequest) {
@@ -209,9 +207,7 @@ struct DeploymentCalls {
             }
             var request = asked
             request.deploymentVersion = named.message
-            execute(.deleteVersion(request), in: asked.namespaceName, for: call) { _, _ in
-                Temporal.DeleteWorkerDeploymentVersionResponse()
-            }
+            execute(.deleteVersion(request), in: asked.namespaceName, for: call)
         }
     }
 

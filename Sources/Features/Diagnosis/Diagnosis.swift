@@ -1,12 +1,8 @@
-import RaftoralEngine
 import RaftoralRouter
-import RaftoralStorage
 import RaftoralWorkflows
 
 /// Says what is stuck and why. It has no state: the store has what each run waits for, and the leader knows who polls.
-package final class Diagnosis: Feature {
-    package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
-
+package enum Diagnosis: FeatureCalls {
     package static func start(in workflows: Workflows, _ router: Router) {
         let facts = OwnFacts(workflows)
         workflows.add(facts)

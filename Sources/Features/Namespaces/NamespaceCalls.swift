@@ -5,7 +5,8 @@ import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-struct NamespaceCalls {
+/// The calls that register, describe, change and delete namespaces. The engine has their state.
+package struct NamespaceCalls: FeatureCalls {
     let workflows: Workflows
 
     /// Namespaces on a page of their list, unless the caller asks for another number.
@@ -18,13 +19,14 @@ struct NamespaceCalls {
         NamespaceRules(retentionMillisecondsMin: Int64(node.limits.workflow.retentionMillisecondsMin))
     }
 
-    func register(on router: Router) {
-        router.serve(describeNamespace)
-        router.serve(listNamespaces)
-        router.serve(registerNamespace)
-        router.serve(updateNamespace)
-        router.serve(deprecateNamespace)
-        router.serve(deleteNamespace)
+    package static func start(in workflows: Workflows, _ router: Router) {
+        let calls = Self(workflows: workflows)
+        router.serve(calls.describeNamespace)
+        router.serve(calls.listNamespaces)
+        router.serve(calls.registerNamespace)
+        router.serve(calls.updateNamespace)
+        workflows.serve(Temporal.DeprecateNamespaceRequest.self) { _ in .updateNamespace(.init(deprecates: true)) }
+        router.serve(calls.deleteNamespace)
     }
 
     // MARK: - Reading
@@ -126,12 +128,8 @@ struct NamespaceCalls {
 
     func updateNamespace(_ call: any ServiceCall, _ request: Temporal.UpdateNamespaceRequest) {
         let name = request.namespaceName
-        workflows.read(for: call) { _ in
-            guard let namespace = find(name: name, id: "", for: call),
-                call.accept(unless: rules.problem(request, namespace.record))
-            else {
-                return
-            }
+        workflows.read(name, for: call) { namespace in
+            guard call.accept(unless: rules.problem(request, namespace.record)) else { return }
             let info = request.updateInfo ?? .init()
             let update = ExecutionCommand.UpdateNamespace(
                 description: info.description, ownerEmail: info.ownerEmail, data: info.data,
@@ -145,10 +143,6 @@ struct NamespaceCalls {
                     namespaceInfo: now.namespaceInfo, config: now.config, replicationConfig: now.replicationConfig)
             }
         }
-    }
-
-    func deprecateNamespace(_ call: any ServiceCall, _ request: Temporal.DeprecateNamespaceRequest) {
-        workflows.execute(.updateNamespace(.init(deprecates: true)), in: request.namespaceName, for: call)
     }
 
     func deleteNamespace(_ call: any ServiceCall, _ request: Temporal.DeleteNamespaceRequest) {

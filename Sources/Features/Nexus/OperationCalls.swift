@@ -15,9 +15,16 @@ struct OperationCalls {
         router.serve(describe)
         router.serve(list)
         router.serve(count)
-        router.serve(requestCancel)
-        router.serve(terminate)
-        router.serve(delete)
+        let problem = RunKind.operation.problem
+        workflows.serve(
+            Temporal.RequestCancelNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
+            command: { .cancelStandaloneOperation(.init(request: $0)) })
+        workflows.serve(
+            Temporal.TerminateNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
+            command: { .terminateStandaloneOperation(.init(request: $0)) })
+        workflows.serve(
+            Temporal.DeleteNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
+            command: { .deleteStandaloneOperation(.init(request: $0)) })
     }
 
     private func start(_ call: any ServiceCall, _ asked: Temporal.StartNexusOperationExecutionRequest) {
@@ -64,30 +71,5 @@ struct OperationCalls {
 
     private func count(_ call: any ServiceCall, _ request: Temporal.CountNexusOperationExecutionsRequest) {
         lists.count(request.query, in: request.namespaceName, for: call)
-    }
-
-    // MARK: - Ending
-
-    private func accept(_ call: any ServiceCall, _ id: String) -> Bool {
-        call.accept(unless: id.isEmpty ? "operation ID is required" : nil)
-    }
-
-    private func requestCancel(_ call: any ServiceCall, _ request: Temporal.RequestCancelNexusOperationExecutionRequest)
-    {
-        guard accept(call, request.operationID) else { return }
-        let command = ExecutionCommand.cancelStandaloneOperation(.init(request: request))
-        workflows.execute(command, in: request.namespaceName, for: call)
-    }
-
-    private func terminate(_ call: any ServiceCall, _ request: Temporal.TerminateNexusOperationExecutionRequest) {
-        guard accept(call, request.operationID) else { return }
-        let command = ExecutionCommand.terminateStandaloneOperation(.init(request: request))
-        workflows.execute(command, in: request.namespaceName, for: call)
-    }
-
-    private func delete(_ call: any ServiceCall, _ request: Temporal.DeleteNexusOperationExecutionRequest) {
-        guard accept(call, request.operationID) else { return }
-        let command = ExecutionCommand.deleteStandaloneOperation(.init(request: request))
-        workflows.execute(command, in: request.namespaceName, for: call)
     }
 }

@@ -1,13 +1,10 @@
 import RaftoralEngine
 import RaftoralRouter
-import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// Serves the calls that pause and unpause workflows. A pause is part of its run.
-package final class WorkflowPauses: Feature {
-    package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
-
+package enum WorkflowPauses: FeatureCalls {
     package static func start(in workflows: Workflows, _ router: Router) {
         router.serve { (call, request: Temporal.PauseWorkflowExecutionRequest) in
             guard call.accept(request.run) else { return }

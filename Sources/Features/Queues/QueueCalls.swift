@@ -6,15 +6,18 @@ import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-struct QueueCalls {
+/// The calls that describe queues, and set rates, weights and limits. The engine has these settings, and the task dispatcher obeys them.
+package struct QueueCalls: FeatureCalls {
     let workflows: Workflows
 
-    func register(on router: Router) {
-        router.serve(describeTaskQueue)
-        router.serve(updateTaskQueueConfig)
-        router.serve(listTaskQueuePartitions)
-        router.serve(setLimit)
-        router.serve(listLimits)
+    package static func start(in workflows: Workflows, _ router: Router) {
+        let calls = Self(workflows: workflows)
+        router.serve(calls.describeTaskQueue)
+        router.serve(calls.updateTaskQueueConfig)
+        router.serve(calls.listTaskQueuePartitions)
+        router.serve(calls.setLimit)
+        router.serve(calls.listLimits)
+        workflows.add(RunCounter(workflows))
     }
 
     func describeTaskQueue(_ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest) {

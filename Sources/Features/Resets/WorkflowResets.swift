@@ -1,13 +1,10 @@
 import RaftoralEngine
 import RaftoralRouter
-import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// Serves the call that resets a workflow to an earlier workflow task.
-package final class WorkflowResets: Feature {
-    package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
-
+package enum WorkflowResets: FeatureCalls {
     package static func start(in workflows: Workflows, _ router: Router) {
         router.serve { (call, asked: Temporal.ResetWorkflowExecutionRequest) in
             guard call.accept(asked.workflowExecution),

@@ -21,7 +21,7 @@ struct ScheduleCalls {
         router.serve(createSchedule)
         router.serve(updateSchedule)
         router.serve(patchSchedule)
-        router.serve(deleteSchedule)
+        workflows.serve(Temporal.DeleteScheduleRequest.self) { .deleteSchedule(.init(scheduleID: $0.scheduleID)) }
         router.serve(describeSchedule)
         router.serve(listScheduleMatchingTimes)
         router.serve(listSchedules)
@@ -87,13 +87,6 @@ struct ScheduleCalls {
         else { return answer() }
         workflows.advance(schedule, at: engine.newestMilliseconds) { isDone in
             advance(id, in: name, entryCount: isDone ? entryCount - 1 : 0, answer)
-        }
-    }
-
-    func deleteSchedule(_ call: any ServiceCall, _ request: Temporal.DeleteScheduleRequest) {
-        workflows.execute(.deleteSchedule(.init(scheduleID: request.scheduleID)), in: request.namespaceName, for: call)
-        {
-            _ in Temporal.DeleteScheduleResponse()
         }
     }
 

@@ -2,14 +2,11 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralProtobuf
 import RaftoralRouter
-import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// Serves the updates of both APIs. An update is part of its run.
-package final class WorkflowUpdates: Feature {
-    package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
-
+package enum WorkflowUpdates: FeatureCalls {
     package static func start(in workflows: Workflows, _ router: Router) {
         UpdateCalls(workflows: workflows).register(on: router)
         WorkflowService(workflows: workflows).serve(WorkflowService.update, on: router)

@@ -63,7 +63,7 @@ extension Workflows {
     }
 
     private func find(_ name: StandaloneName, for call: any ServiceCall, _ body: @escaping (Execution) -> Void) {
-        guard call.accept(unless: name.id.isEmpty ? "\(name.kind.noun) ID is required" : nil) else { return }
+        guard call.accept(unless: name.kind.problem(id: name.id)) else { return }
         read(for: call) { [runs] _ in
             runs.lookUp(.standalone(name.kind, id: name.id, runID: name.runID), in: name.namespace, for: call) { run in
                 if let run { body(run) } else { ExecutionRejection.unknown(name.kind, id: name.id).fail(call) }
@@ -87,4 +87,8 @@ extension Workflows {
             run, _ in answer(run)
         }
     }
+}
+
+extension RunKind {
+    package func problem(id: String) -> String? { id.isEmpty ? "\(noun) ID is required" : nil }
 }

@@ -1,33 +1,32 @@
 import RaftoralEngine
 import RaftoralRouter
-import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// Serves the controls of all activities, and the calls for standalone activities, which the engine has as runs of their own kind.
-package final class ActivityManagement: Feature {
-    package init(_ stored: StoredState?, in engine: ExecutionMachine) {}
-
-    package static func start(in workflows: Workflows, _ router: Router) {
-        ActivityCalls(workflows: workflows).register(on: router)
-        ActivityControls(workflows: workflows).register(on: router)
-    }
-}
-
-private struct ActivityCalls {
+package struct ActivityCalls: FeatureCalls {
     let workflows: Workflows
 
     private var lists: VisibilityCalls { VisibilityCalls(workflows: workflows, kind: .activity) }
 
-    func register(on router: Router) {
-        router.serve(start)
-        router.serve(poll)
-        router.serve(describe)
-        router.serve(list)
-        router.serve(count)
-        router.serve(requestCancel)
-        router.serve(terminate)
-        router.serve(delete)
+    package static func start(in workflows: Workflows, _ router: Router) {
+        let calls = Self(workflows: workflows)
+        router.serve(calls.start)
+        router.serve(calls.poll)
+        router.serve(calls.describe)
+        router.serve(calls.list)
+        router.serve(calls.count)
+        let problem = RunKind.activity.problem
+        workflows.serve(
+            Temporal.RequestCancelActivityExecutionRequest.self, unless: { problem($0.activityID) },
+            command: { .cancelStandaloneActivity(.init(request: $0)) })
+        workflows.serve(
+            Temporal.TerminateActivityExecutionRequest.self, unless: { problem($0.activityID) },
+            command: { .terminateStandaloneActivity(.init(request: $0)) })
+        workflows.serve(
+            Temporal.DeleteActivityExecutionRequest.self, unless: { problem($0.activityID) },
+            command: { .deleteStandaloneActivity(.init(request: $0)) })
+        ActivityControls(workflows: workflows).register(on: router)
     }
 
     private func start(_ call: any ServiceCall, _ asked: Temporal.StartActivityExecutionRequest) {
@@ -78,26 +77,5 @@ private struct ActivityCalls {
 
     private func count(_ call: any ServiceCall, _ request: Temporal.CountActivityExecutionsRequest) {
         lists.count(request.query, in: request.namespaceName, for: call)
-    }
-
-    // MARK: - Ending
-
-    private func accept(_ call: any ServiceCall, _ id: String) -> Bool {
-        call.accept(unless: id.isEmpty ? "activity ID is required" : nil)
-    }
-
-    private func requestCancel(_ call: any ServiceCall, _ request: Temporal.RequestCancelActivityExecutionRequest) {
-        guard accept(call, request.activityID) else { return }
-        workflows.execute(.cancelStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call)
-    }
-
-    private func terminate(_ call: any ServiceCall, _ request: Temporal.TerminateActivityExecutionRequest) {
-        guard accept(call, request.activityID) else { return }
-        workflows.execute(.terminateStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call)
-    }
-
-    private func delete(_ call: any ServiceCall, _ request: Temporal.DeleteActivityExecutionRequest) {
-        guard accept(call, request.activityID) else { return }
-        workflows.execute(.deleteStandaloneActivity(.init(request: request)), in: request.namespaceName, for: call)
     }
 }

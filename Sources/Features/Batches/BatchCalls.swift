@@ -93,10 +93,7 @@ struct BatchCalls {
 
     func listBatchOperations(_ call: any ServiceCall, _ request: Temporal.ListBatchOperationsRequest) {
         let token = String(decoding: request.nextPageToken, as: UTF8.self)
-        guard let first = token.isEmpty ? .max : UInt64(token) else {
-            return call.fail(
-                .invalidArgument, "next_page_token is not from a list of batch jobs: begin again without a token")
-        }
+        guard let first = token.isEmpty ? .max : UInt64(token) else { return call.refusePageToken(of: "batch jobs") }
         let count = request.pageSize > 0 ? Int(request.pageSize) : 1_000
         read(request.namespaceName, for: call) { batches, namespace in
             let rest = batches.jobs(in: namespace).drop { $0.number.rawValue > first }

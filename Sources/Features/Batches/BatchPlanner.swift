@@ -107,12 +107,8 @@ struct BatchPlanner {
 
     // MARK: - Reading
 
-    /// Without events.
     private func run(_ index: LogIndex?) throws -> Execution? {
-        guard let index else { return nil }
-        let sql = "SELECT \(RunReader.columns) FROM run_states WHERE run = ?"
-        return try search.database.first(sql, [.number(index.rawValue)]) { row in Result { try reader.run(from: row) }
-        }?.get()
+        try index.flatMap { try reader.runWithoutEvents($0) }?.get()
     }
 
     private func runs(of id: String) -> SQL {

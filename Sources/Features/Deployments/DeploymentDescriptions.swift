@@ -1,7 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 /// A worker deployment as Temporal's API shows it.
 struct DeploymentDescription {

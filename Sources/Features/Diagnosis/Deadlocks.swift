@@ -56,11 +56,10 @@ struct DeadlockSearch {
         var holders: [Holder] = []
         for group in survey.entries.map(\.group)
         where group.kind == .child && group.namespace == namespace && types.contains(UTF8Key(group.type)) {
-            var indexes: [LogIndex] = []
-            try survey.database.each(
+            let indexes = try survey.database.all(
                 "SELECT run FROM run_waits INDEXED BY waits_by_group WHERE namespace = ? AND wait = ? LIMIT ?",
                 [.integer(Int64(group.section)), .integer(group.id), .integer(Int64(leftCount))]
-            ) { indexes.append(LogIndex($0.number(0))) }
+            ) { LogIndex($0.number(0)) }
             for index in indexes {
                 guard let run = try read(index), let slot = run.slots.first(where: \.isOfRuns)?.slot,
                     let awaited = try slots(awaitedBy: run, depth: 0)

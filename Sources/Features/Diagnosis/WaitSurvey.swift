@@ -79,8 +79,7 @@ struct WaitSurvey {
 
     /// Without its events. Nil: there is none, or it is damaged.
     func run(_ index: LogIndex) throws(StorageError) -> Execution? {
-        let sql = "SELECT \(RunReader.columns) FROM run_states WHERE run = ?"
-        return try database.first(sql, [.number(index.rawValue)]) { try? reader.run(from: $0) } ?? nil
+        try reader.runWithoutEvents(index).flatMap { try? $0.get() }
     }
 
     /// During a ramp the runs of a group go to two versions. The one that has waited longest stands for all.

@@ -65,8 +65,7 @@ package struct NamespaceCalls: FeatureCalls {
     func listNamespaces(_ call: any ServiceCall, _ request: Temporal.ListNamespacesRequest) {
         let token = String(decoding: request.nextPageToken, as: UTF8.self)
         guard let first = token.isEmpty ? 0 : Namespace.Number(token) else {
-            return call.fail(
-                .invalidArgument, "next_page_token is not from a list of namespaces: begin again without a token")
+            return call.refusePageToken(of: "namespaces")
         }
         let count = request.pageSize > 0 ? min(Int(request.pageSize), Self.pageSizeMax) : Self.pageSizeDefault
         read(for: call) { engine in

@@ -81,22 +81,18 @@ struct FailingCallbacks: Sendable {
     static func read(of namespace: Namespace.Number, count: Int, in database: StateDatabase)
         throws(StorageError) -> [Self]
     {
-        var found: [Self] = []
-        try database.each(
+        try database.all(
             "SELECT fairness_key, count(*) FROM (SELECT fairness_key \(rows) LIMIT ?) GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT ?",
             [.integer(Int64(namespace)), .integer(failingCallbackCountMax), .integer(Int64(count))]
-        ) { found.append(Self(namespace: namespace, origin: $0.text(0), count: $0.integer(1))) }
-        return found
+        ) { Self(namespace: namespace, origin: $0.text(0), count: $0.integer(1)) }
     }
 
     func oldest(_ count: Int, in database: StateDatabase) throws(StorageError)
         -> [(run: LogIndex, index: Int, sinceMilliseconds: Int64)]
     {
-        var found: [(run: LogIndex, index: Int, sinceMilliseconds: Int64)] = []
-        try database.each(
+        try database.all(
             "SELECT run, event, due_ms \(Self.rows) AND fairness_key = ? ORDER BY due_ms, run, event LIMIT ?",
             [.integer(Int64(namespace)), .text(origin), .integer(Int64(count))]
-        ) { found.append((LogIndex($0.number(0)), Int($0.integer(1)), $0.integer(2))) }
-        return found
+        ) { (LogIndex($0.number(0)), Int($0.integer(1)), $0.integer(2)) }
     }
 }

@@ -44,10 +44,7 @@ struct EndpointCalls {
     func listEndpoints(_ call: any ServiceCall, _ request: Temporal.ListNexusEndpointsRequest) {
         let first = String(decoding: request.nextPageToken, as: UTF8.self)
         guard call.accept(unless: request.pageSize < 0 ? "page_size is negative" : nil) else { return }
-        guard first.isEmpty || problem(id: first) == nil else {
-            return call.fail(
-                .invalidArgument, "next_page_token is not from a list of Nexus endpoints: begin again without a token")
-        }
+        guard first.isEmpty || problem(id: first) == nil else { return call.refusePageToken(of: "Nexus endpoints") }
         let countMax = request.pageSize > 0 ? Int(request.pageSize) : Self.pageSizeDefault
         workflows.read(for: call) { engine in
             let all =

@@ -55,16 +55,14 @@ struct NexusRow: RunIndex, Sendable {
 
     /// Returns the oldest attempts of the lane.
     static func read(_ lane: Lane, count: Int, in database: StateDatabase) throws(StorageError) -> [Self] {
-        var rows: [Self] = []
-        try database.each(
+        try database.all(
             "SELECT due_ms, run, event, coalesce(poll, '') FROM run_tasks WHERE \(condition) = ? ORDER BY due_ms, run, event LIMIT ?",
             lane.values + [.integer(Int64(count))]
         ) { row in
             let position = TaskPosition(
                 dueMilliseconds: row.integer(0), run: LogIndex(row.number(1)), scheduledEventID: row.integer(2))
-            rows.append(Self(lane: lane, position: position, path: row.text(3)))
+            return Self(lane: lane, position: position, path: row.text(3))
         }
-        return rows
     }
 }
 

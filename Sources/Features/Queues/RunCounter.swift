@@ -31,8 +31,7 @@ final class RunCounter: GroupService {
         let number = namespace.number
         // Later runs count by themselves. So does one that continues a run which is not counted yet.
         group.readStore(after: limit.countingIndex, until: nil) { database throws(StorageError) in
-            var runs: [LogIndex] = []
-            try database.each(
+            try database.all(
                 """
                 SELECT run FROM run_states INDEXED BY states_by_type WHERE namespace = ? AND type = ? AND closed_ms = ?
                 AND run > ? AND run < ? ORDER BY run LIMIT ?
@@ -42,8 +41,7 @@ final class RunCounter: GroupService {
                     .number(last.rawValue),
                     .number(limit.countingIndex.rawValue), .integer(Self.runCountMax),
                 ]
-            ) { runs.append(LogIndex($0.number(0))) }
-            return runs
+            ) { LogIndex($0.number(0)) }
         } completion: { [self] result in
             guard let runs = try? result.get(), group.isLeader, !namespace.isDeleted else {
                 isBusy = false

@@ -19,8 +19,7 @@ extension ScheduleCalls {
         let limit = request.maximumPageSize > 0 ? min(Int(request.maximumPageSize), Self.pageSizeMax) : Self.pageSizeMax
         let token = String(decoding: request.nextPageToken, as: UTF8.self)
         guard let before = token.isEmpty ? Int64.max : Int64(token) else {
-            return call.fail(
-                .invalidArgument, "next_page_token is not from a list of this cluster: begin again without a token")
+            return call.refusePageToken(of: "this cluster")
         }
         let (now, rules) = (milliseconds, workflows.engine.rules)
         search(request.query, in: request.namespaceName, for: call) { database, matches, zones throws(StorageError) in

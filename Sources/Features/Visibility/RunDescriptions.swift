@@ -89,9 +89,7 @@ extension Temporal.Timestamp {
     static var never: Self { Self(seconds: -62_135_596_800) }
 
     /// Returns nil for 0, which the state has for a time that is not set.
-    static func at(_ milliseconds: Int64) -> Self? {
-        milliseconds == 0 ? nil : Self(milliseconds: milliseconds)
-    }
+    static func at(_ milliseconds: Int64) -> Self? { milliseconds == 0 ? nil : Self(milliseconds: milliseconds) }
 }
 
 extension PendingChild {

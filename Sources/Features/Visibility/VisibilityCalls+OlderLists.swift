@@ -1,7 +1,6 @@
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 // The list calls that Temporal had before `ListWorkflowExecutions`. The Go and Java SDKs still offer them.
 extension VisibilityCalls {

@@ -50,10 +50,7 @@ struct VisibilityCalls {
     ) {
         let limit = pageSize > 0 ? min(Int(pageSize), Self.pageSizeMax) : Self.pageSizeMax
         let position = ListPosition(token: token)
-        guard token.isEmpty || position != nil else {
-            return call.fail(
-                .invalidArgument, "next_page_token is not from a list of this cluster: begin again without a token")
-        }
+        guard token.isEmpty || position != nil else { return call.refusePageToken(of: "this cluster") }
         search(filter, in: namespace, for: call) { search, condition throws(StorageError) in
             var (page, count) = ([UInt8](), 0)
             let next = try search.list(.all(condition.conjuncts + others), after: position, expectedCount: limit) {
@@ -142,5 +139,11 @@ struct VisibilityCalls {
             call.fail(.invalidArgument, error.message)
             return nil
         }
+    }
+}
+
+extension ServiceCall {
+    func refusePageToken(of list: String) {
+        fail(.invalidArgument, "next_page_token is not from a list of \(list): begin again without a token")
     }
 }

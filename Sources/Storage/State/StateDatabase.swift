@@ -259,6 +259,15 @@ package final class StateDatabase {
         return try statement.step() ? body(statement) : nil
     }
 
+    /// Returns what `body` makes of each row.
+    package func all<Value>(
+        _ sql: String, _ values: [StateValue] = [], _ body: (StateStatement) -> Value
+    ) throws(StorageError) -> [Value] {
+        var found: [Value] = []
+        try each(sql, values) { found.append(body($0)) }
+        return found
+    }
+
     package func hasTable(_ name: String) throws(StorageError) -> Bool {
         try number("SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = ?", .text(name)) > 0
     }

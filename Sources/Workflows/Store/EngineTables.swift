@@ -103,12 +103,11 @@ package struct EngineTables {
 
     static func load(_ stored: StoredState, into engine: ExecutionMachine) throws {
         let database = stored.database
-        var pieces: [StoredResetPiece] = []
-        try database.each("SELECT log_index, time_ms, run_id, content FROM reset_pieces ORDER BY log_index") { row in
-            pieces.append(
-                StoredResetPiece(
-                    index: LogIndex(row.number(0)), timeMilliseconds: row.integer(1), runID: row.text(2),
-                    content: row.bytes(3)))
+        let pieces = try database.all("SELECT log_index, time_ms, run_id, content FROM reset_pieces ORDER BY log_index")
+        { row in
+            StoredResetPiece(
+                index: LogIndex(row.number(0)), timeMilliseconds: row.integer(1), runID: row.text(2),
+                content: row.bytes(3))
         }
         guard
             let state = try database.first("SELECT state FROM engine", [], { try? MachineState(stored: $0.bytes(0)) })
@@ -130,9 +129,8 @@ package struct EngineTables {
 
     private static func loadVariablesAndSettings(_ stored: StoredState, into engine: ExecutionMachine) throws {
         let database = stored.database
-        var variables: [(key: String, variable: Variable)] = []
-        try database.each("SELECT key, value, revision FROM variables") { row in
-            variables.append((row.text(0), Variable(value: row.bytes(1), revision: row.number(2))))
+        let variables = try database.all("SELECT key, value, revision FROM variables") { row in
+            (row.text(0), Variable(value: row.bytes(1), revision: row.number(2)))
         }
         try engine.variables.restore(
             variables, revision: UInt64(bitPattern: try database.number("SELECT revision FROM head")))
@@ -142,9 +140,8 @@ package struct EngineTables {
             try reader.end()
         }
         guard let settings = stored.blob else { return }
-        var requests: [RequestPiece] = []
-        try database.each("SELECT up_to, newest_ms, entries FROM requests ORDER BY up_to") { row in
-            requests.append(RequestPiece(end: row.number(0), newestMilliseconds: row.integer(1), entries: row.bytes(2)))
+        let requests = try database.all("SELECT up_to, newest_ms, entries FROM requests ORDER BY up_to") { row in
+            RequestPiece(end: row.number(0), newestMilliseconds: row.integer(1), entries: row.bytes(2))
         }
         try engine.restore(storedSettings: settings, requests: requests)
     }

@@ -139,14 +139,12 @@ package enum Notice: Int64, Sendable {
     )
         throws(StorageError) -> [LogIndex]
     {
-        var runs: [LogIndex] = []
-        try database.each(
+        try database.all(
             "SELECT DISTINCT run \(Self.rows) AND priority = ? AND ? IN ('', poll) AND run > ? ORDER BY run LIMIT ?",
             [
                 .integer(Int64(namespace)), .integer(rawValue), .text(cause), .number(run.rawValue),
                 .integer(Int64(count)),
             ]
-        ) { runs.append(LogIndex($0.number(0))) }
-        return runs
+        ) { LogIndex($0.number(0)) }
     }
 }

@@ -48,14 +48,15 @@ package struct RunReader {
         return Execution(of: state, id: id, eventCount: row.integer(1), historyByteCount: Int(row.integer(2)))
     }
 
+    /// Returns nil if the store lacks the run, and a failure if its state cannot be decoded.
+    package func runWithoutEvents(_ index: LogIndex) throws(StorageError) -> Result<Execution, any Error>? {
+        let sql = "SELECT \(Self.columns) FROM run_states WHERE run = ?"
+        return try database.first(sql, [.number(index.rawValue)]) { row in Result { try run(from: row) } }
+    }
+
     /// With its whole history if that is no larger than `byteCountMax`, and else with the events that it needs.
     package func run(_ index: LogIndex, byteCountMax: Int = .max) throws -> Execution? {
-        let found = try database.first(
-            "SELECT \(Self.columns) FROM run_states WHERE run = ?", [.number(index.rawValue)]
-        ) { row in
-            Result { try run(from: row) }
-        }
-        guard let run = try found?.get() else { return nil }
+        guard let run = try runWithoutEvents(index)?.get() else { return nil }
         var pieces: [EventLog.Piece] = []
         if run.isFunction || run.history.byteCount <= byteCountMax {
             pieces = try events(of: index, from: 1, byteCountMax: .max)
@@ -115,11 +116,7 @@ package struct RunReader {
 
     /// - Parameter condition: a constant.
     package func indexes(where condition: String, _ values: [StateValue] = []) throws(StorageError) -> [LogIndex] {
-        var found: [LogIndex] = []
-        try database.each("SELECT run FROM run_states WHERE \(condition)", values) {
-            found.append(LogIndex($0.number(0)))
-        }
-        return found
+        try database.all("SELECT run FROM run_states WHERE \(condition)", values) { LogIndex($0.number(0)) }
     }
 
     /// The deadlines from `first` on, in order.

@@ -229,11 +229,10 @@ package struct RunWriter {
     private mutating func delete(_ condition: String, _ values: [StateValue], _ budget: inout Budget)
         throws(StorageError)
     {
-        var runs: [(index: LogIndex, byteCount: Int64)] = []
-        try database.each(
+        let runs = try database.all(
             "SELECT run, history_bytes FROM run_states INDEXED BY states_by_end WHERE \(condition) ORDER BY closed_ms LIMIT ?",
             values + [.integer(Int64(max(0, budget.runCount)))]
-        ) { runs.append((LogIndex($0.number(0)), $0.integer(1))) }
+        ) { (index: LogIndex($0.number(0)), byteCount: $0.integer(1)) }
         for run in runs where !budget.isSpent {
             try delete(run.index)
             budget = Budget(runCount: budget.runCount - 1, byteCount: budget.byteCount - run.byteCount)

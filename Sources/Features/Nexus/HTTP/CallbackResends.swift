@@ -48,9 +48,7 @@ struct CallbackResends {
             ? "" : PendingCallback(callback: .init(nexus: .init(url: request.origin)), attempts: .init()).origin
         var page = Page()
         func add(_ index: LogIndex) throws(StorageError) -> Bool {
-            let sql = "SELECT \(RunReader.columns) FROM run_states WHERE run = ?"
-            guard let run = try database.first(sql, [.number(index.rawValue)], { try? reader.run(from: $0) }) ?? nil,
-                run.state.namespace == namespace,
+            guard case .success(let run)? = try reader.runWithoutEvents(index), run.state.namespace == namespace,
                 request.workflowID.isEmpty || request.workflowID.isExactly(run.request.workflowID)
             else { return false }
             let resend = ExecutionCommand.ResendCallbacks(run: index, origin: origin, dismisses: request.dismisses)

@@ -6,6 +6,7 @@ import XCTest
 
 @testable import RaftoralEngine
 @testable import RaftoralRuntime
+@testable import RaftoralFeatures
 @testable import RaftoralWorkflows
 
 /// Calls of Raftoral's own API that find a Swift run just before it continues as new, and the protocol level that this needs.

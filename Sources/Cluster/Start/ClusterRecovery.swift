@@ -85,7 +85,10 @@ public final class ClusterRecovery {
         address: HostPort, disk: any Disk, work: any Work, randomSeed: UInt64
     ) async throws(NodeError) -> NodeIdentity {
         var random = SeededRandom(seed: randomSeed)
-        guard let (new, state) = NewCluster.successor(of: membership.state, address: address, &random) else {
+        // The log of the membership may end before the join of a node whose proposals another group remembers.
+        var old = membership.state
+        old.removedNodeIDs += recovered.map(\.configuration).flatMap { $0.voters + $0.votersOutgoing + $0.learners }
+        guard let (new, state) = NewCluster.successor(of: old, address: address, &random) else {
             throw .cannotRecover(directory: report.directory, reason: "all node ids are spent")
         }
         let cluster = NewCluster(

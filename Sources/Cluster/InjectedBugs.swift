@@ -64,4 +64,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let forgetsPins = NodeInjectedBugs(rawValue: 1 << 30)
     /// Tasks that have ended stay in their queues, and use up their rates.
     public static let keepsDeadTasks = NodeInjectedBugs(rawValue: 1 << 22)
+    /// A schedule does not count the times that it skips.
+    public static let forgetsSkippedTimes = NodeInjectedBugs(rawValue: 1 << 23)
+    /// A full disk also refuses the commands that would free space.
+    public static let neverUsesReserve = NodeInjectedBugs(rawValue: 1 << 24)
 }

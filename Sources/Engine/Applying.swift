@@ -11,6 +11,8 @@ public protocol Component: AnyObject {
     ) throws(ExecutionRejection) -> ExecutionResult?
     /// For the simulator, which compares replicas. `other` is of the same type.
     func hasSameState(as other: any Component) -> Bool
+    /// Computes the feature's derived figures again, and describes one that differs. It is nil if all agree.
+    func inconsistency(in engine: ExecutionMachine) -> String?
 }
 
 // The two kinds of log entries, and which part of the engine applies each command.

@@ -7,6 +7,8 @@ public struct EngineInjectedBugs: Sendable {
     public var closesOverUnseenEvents = false
     /// A signal that is sent again counts again.
     public var forgetsSignals = false
+    /// A schedule does not count the times that it skips.
+    public var forgetsSkippedTimes = false
     /// Earlier owners of a function's run may continue.
     public var ignoresEpochs = false
     /// Only the newest request about a variable is recognised when it is repeated.

@@ -289,6 +289,7 @@ package final class EngineMachine: StateMachine {
         engine.injectedBugs.closesOverUnseenEvents = injectedBugs.contains(.closesOverUnseenEvents)
         engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
+        engine.injectedBugs.forgetsSkippedTimes = injectedBugs.contains(.forgetsSkippedTimes)
         engine.injectedBugs.forgetsCallbacks = injectedBugs.contains(.forgetsCallbacks)
         engine.injectedBugs.forgetsRequests = injectedBugs.contains(.forgetsRequests)
         engine.injectedBugs.forgetsActivityStarts = injectedBugs.contains(.forgetsActivityStarts)

@@ -34,6 +34,7 @@ extension Feature {
         -> ExecutionResult?
     { nil }
     package func hasSameState(as other: any Component) -> Bool { true }
+    package func inconsistency(in engine: ExecutionMachine) -> String? { nil }
 }
 
 /// Task queues that a feature keeps in the leader's memory. The calls about workers and queues cover them, too.

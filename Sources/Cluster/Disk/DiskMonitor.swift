@@ -209,6 +209,7 @@ final class DiskMonitor {
     /// Whether a command is accepted in spite of a `refusal`. A follower leaves the last word to its leader.
     func mayUseReserve(_ payload: ArraySlice<UInt8>, in group: RaftGroup) -> Bool {
         !isExhausted && (VerifyMark(payload) != nil || group.machine.mayUseReserve(payload))
+            && !group.injectedBugs.contains(.neverUsesReserve)
     }
 
     /// Why a call has had no answer from the group for as long as it may take. Names the disk that holds it up, if one does.

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralEngine
+@_spi(Injected) import RaftoralEngine
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
@@ -38,6 +38,8 @@ package final class Schedules: Feature {
     private(set) var suspects: Set<LogIndex> = []
     /// What has become of the times of all schedules since this node has loaded them. Only metrics read it.
     private(set) var totals: (started: Int64, skipped: Int64, missed: Int64, dropped: Int64) = (0, 0, 0, 0)
+    /// The times and triggers that the schedules have taken. Their own counts must add up to it.
+    private var takenCount: Int64 = 0
     /// Tests lower it.
     var byteCountLimit = Schedules.byteCountMax
     var changes = ScheduleTables.Changes()
@@ -53,6 +55,7 @@ package final class Schedules: Feature {
         engine.scheduler = self
         guard let database = stored?.database else { return }
         engine.zones = try ScheduleTables.load(from: database) { index(nil, as: $0) }
+        takenCount = all.values.reduce(0) { $0 &+ $1.schedule.progress.accountedCount }
     }
 
     package static func start(in workflows: Workflows, _ router: Router) {
@@ -71,6 +74,19 @@ package final class Schedules: Feature {
     package func hasSameState(as other: any Component) -> Bool {
         guard let other = other as? Schedules else { return false }
         return count == other.count && all.allSatisfy { $0.value.schedule == other[$0.key] }
+    }
+
+    package func inconsistency(in engine: ExecutionMachine) -> String? {
+        let list = all.values.map(\.schedule)
+        let accountedCount = list.reduce(0) { $0 + $1.progress.accountedCount }
+        if accountedCount != takenCount { return "the schedules account for \(accountedCount) of \(takenCount) times" }
+        if byteCount != list.reduce(0, { $0 + $1.byteCount }) { return "the schedules do not have \(byteCount) bytes" }
+        let due = list.map { Deadline(milliseconds: $0.progress.dueMilliseconds, number: $0.number) }
+            .filter { $0.milliseconds > 0 }
+        if due.count != deadlines.count || !due.allSatisfy(deadlines.contains) { return "the due schedules differ" }
+        if Set(watchers.keys) != Set(list.flatMap(\.progress.watchedRunIDs)) { return "the watched runs differ" }
+        let suspected = list.filter { $0.suspectedCause != nil }.map(\.number)
+        return Set(suspected) == suspects ? nil : "the schedules with a trouble differ"
     }
 
     // MARK: - Finding and changing
@@ -106,17 +122,22 @@ package final class Schedules: Feature {
         assert(
             !rules.accountsForTimes || takenCount == after.accountedCount - before.accountedCount,
             "each time is started, skipped, missed, dropped or waiting")
+        // The rules of release 0.3.0 lose times without counting them.
+        self.takenCount &+= rules.accountsForTimes ? takenCount : after.accountedCount - before.accountedCount
         totals.started += after.actionCount - before.actionCount
         totals.skipped += after.skippedCount - before.skippedCount
         totals.missed += after.missedCount - before.missedCount
         totals.dropped += after.droppedCount - before.droppedCount
         let isToggled = old?.progress.state.paused != schedule.progress.state.paused
         changes.schedules[schedule.number, default: []].formUnion(isToggled ? parts.union(.attributes) : parts)
+        var schedule = schedule
+        if engine?.injectedBugs.forgetsSkippedTimes == true { schedule.progress.skippedCount = 0 }
         index(old, as: schedule)
     }
 
     func remove(_ schedule: Schedule) {
         changes.schedules[schedule.number] = .all
+        takenCount &-= schedule.progress.accountedCount
         index(schedule, as: nil)
     }
 

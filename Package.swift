@@ -40,7 +40,7 @@ let imports: KeyValuePairs = [
     "CommandLine":
         "Storage Messages Access Runtime Cluster Node Reactor Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages ClusterClient Cluster Model Runtime Engine Node Logging DequeModule HeapModule Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages ClusterClient Cluster Model Runtime Engine Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
     "SimulatorName": "Simulator",
     "SimulatorCommand": "Simulator ArgumentParser Foundation",
 ]

@@ -45,11 +45,14 @@ extension Node {
     }
 
     private func inspect<Output>(_ query: (RunReader) throws -> Output) throws -> Output {
-        let result = try cluster.inspectStore { database in
-            Result { try query(RunReader(database, group: workflows.group.id)) }
-        }
+        let result = try observeStore { try query(RunReader($0, group: workflows.group.id)) }
         guard let result else { throw StorageError.closed }
-        return try result.get()
+        return result
+    }
+
+    /// Returns nil while the store is being replaced.
+    package func observeStore<Output>(_ query: (StateDatabase) throws -> Output) throws -> Output? {
+        try cluster.inspectStore { database in Result { try query(database) } }?.get()
     }
 
     /// With its whole history. Looking changes nothing of the cache.

@@ -7,6 +7,8 @@ final class ExecutionChecker {
     /// What the executions of each activity gave.
     private var results: [Activity: [String]] = [:]
     private var attempts: Set<Attempt> = []
+    private var executed: Set<Activity> = []
+    private var executionCount = 0
 
     private struct Activity: Hashable {
         let run: String
@@ -34,14 +36,18 @@ final class ExecutionChecker {
                 "an attempt of an activity is executed once",
                 "run \(activity.run), activity '\(activity.id)', attempt \(task.attempt)")
         }
-        if task.retryPolicy?.maximumAttempts == 1, results[activity] != nil {
+        if task.retryPolicy?.maximumAttempts == 1, !executed.insert(activity).inserted {
             fail(
                 "an activity with one attempt is executed once", "run \(activity.run), activity '\(activity.id)'")
         }
-        let result = "execution \(attempts.count)"
+        executionCount += 1
+        let result = "execution \(executionCount)"
         results[activity, default: []].append(result)
         return result
     }
+
+    /// A restored cluster hands out again what the old one handed out after the backup.
+    func forgetAttempts() { (attempts, executed) = ([], []) }
 
     // MARK: - Histories
 

@@ -58,6 +58,25 @@ extension InjectedBug {
             guard case .terminate(let end) = $0 else { return $0 }
             return .cancel(.init(request: .init(workflowExecution: end.request.workflowExecution)))
         },
+        commandBug("a stopped batch job counts as completed", .stoppedJob, StoppedJobScenario.rule) {
+            guard case .endBatch(var end) = $0 else { return $0 }
+            end.problem = ""
+            return .endBatch(end)
+        },
+        commandBug("a removed search attribute stays", .attributes, AttributeScenario.rule) {
+            guard case .searchAttributes(let names) = $0 else { return $0 }
+            return .searchAttributes(.init(added: names.added))
+        },
+        commandBug("a completion over HTTP loses its result", .completion, CompletionScenario.rule) {
+            guard case .completeOperation(var completion) = $0 else { return $0 }
+            completion.outcome.content = []
+            return .completeOperation(completion)
+        },
+        commandBug("a piece of a reset changes a signal", .reset, ResetScenario.rule) {
+            guard case .resetPiece(var piece) = $0, piece.content.last == UInt8(ascii: "~") else { return $0 }
+            piece.content[piece.content.count - 1] = 0
+            return .resetPiece(piece)
+        },
     ]
 
     private static func commandBug(

@@ -13,7 +13,7 @@ public struct InjectedBug: Sendable {
     public var seedCount: UInt64
     public var faultSeconds: UInt64
     /// The rule that has to catch the bug; nil if any rule may.
-    var rule: String?
+    package var rule: String?
     private var weights: [Fault.Kind: Int]
     private var inject: @Sendable (inout SimulationOptions) -> Void
 
@@ -74,7 +74,7 @@ public struct InjectedBug: Sendable {
         .addNode: 4, .removeNode: 4, .kill: 2, .isolate: 2, .transferLeader: 2, .powerLoss: 1,
     ]
 
-    public static let all = ofNodes + ofCommands
+    public static let all = ofNodes + ofCommands + ofOperations
 
     private static let ofNodes: [InjectedBug] = [
         // The core.

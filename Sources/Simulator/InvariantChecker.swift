@@ -1,10 +1,13 @@
 import Glibc
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
+import RaftoralEngine
 import RaftoralModel
 @_spi(Simulation) import RaftoralNode
 import RaftoralRaft
 import RaftoralRuntime
+import RaftoralStorage
+import RaftoralWorkflows
 
 /// A rule that did not hold.
 public struct Violation: Sendable, Equatable, CustomStringConvertible {
@@ -24,6 +27,8 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     // Sendable, because a simulation has one thread.
     private let world: SimulatedWorld
     private(set) var violation: Violation?
+
+    static let figuresRule = "derived figures follow from the state"
 
     private struct Place: Hashable {
         let group: GroupID
@@ -98,6 +103,8 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     private var compared: [GroupID: LogIndex] = [:]
     /// When a leader last took the time from the time of day, because no node knew it any more.
     private(set) var guessedTimeAt: Nanoseconds = 0
+    /// What any node has applied in the group of workflows, in order.
+    private(set) var entries: [Entry] = []
     private(set) var entryCount = 0
     private(set) var installedSnapshotCount = 0
     private(set) var leaderCount = 0
@@ -117,6 +124,14 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     func lifeBegins(_ node: NodeID) {
         for group in replicas.values { group[node]?.progress = nil }
     }
+
+    /// A new cluster takes the place of the old one, with terms and logs of its own.
+    func forgetCluster() {
+        (leaders, applied, highestApplied, replicas, commits, compared) = ([:], [:], [:], [:], [:], [:])
+    }
+
+    /// A restore takes the runs back in time, so they may record other results and end again.
+    func forgetRuns() { (records, endings, entries) = ([:], [:], []) }
 
     /// What `observe` needs for the node, for one life of it.
     func watch(_ node: Node) -> NodeWatch {
@@ -250,7 +265,11 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
             entryCount += 1
             applied[index] = AppliedEntry(digest: entry.digest, term: entry.entry.term, node: entry.node)
             highestApplied[entry.group] = max(highestApplied[entry.group] ?? 0, entry.entry.index)
+            if entry.group == .firstWorkflows { entries.append(entry.entry) }
             checkDurable(entry)
+        }
+        if let problem = (entry.machine as? EngineMachine)?.engine.inconsistency() {
+            fail(Self.figuresRule, "node \(entry.node), index \(entry.entry.index): \(problem)")
         }
         guard let (runs, effects) = entry.takeRuns() else { return }
         for effect in effects { observe(effect, runs, entry) }
@@ -382,6 +401,18 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
                 }
             }
             if seen.count == 1, let index = seen.keys.first { compared[group] = index }
+        }
+    }
+
+    func checkDerivedTables(of nodes: [Node], whole: Bool = false) {
+        for node in nodes {
+            do {
+                let problem = try node.observeStore { try DerivedTables.inconsistency(in: $0, whole: whole) }
+                if let problem = problem ?? nil { fail(DerivedTables.rule, "node \(node.id): \(problem)") }
+            } catch {
+                // A disk that fails at the moment says nothing about the state.
+                if !(error is StorageError) { fail(DerivedTables.rule, "node \(node.id): \(error)") }
+            }
         }
     }
 

@@ -42,6 +42,8 @@ final class SimulatedClient {
         /// Somebody has asked for its end.
         var isGivenUp = false
         var isCancelled = false
+        /// Its steps may have compensated for a cancellation that a restore has undone.
+        var hasLostCancellation = false
         /// How it ended, according to the answer to its termination.
         var toldStatus: WorkflowStatus?
     }
@@ -255,11 +257,28 @@ final class SimulatedClient {
         }
         let result = response.result.map { String(decoding: $0.data, as: UTF8.self) }
         let answer = response.status == .completed ? result : nil
+        guard !started.hasLostCancellation else { return }
         if let problem = started.workflow.problem(started.input, answer, run, simulation.effects) {
             simulation.checker.fail(
                 "a workflow's result is right",
                 "\(started.workflow.type) \(started.input), run \(run), \(response.status), "
                     + "\(result ?? response.failure): \(problem)")
+        }
+    }
+
+    /// Forgets the workflows that began after the backup, and waits again for those that were open in it.
+    func resume(afterRestoreOf backupIndex: LogIndex, _ node: Node) {
+        workflows.removeAll { $0.run?.index ?? 0 > backupIndex }
+        for (index, started) in workflows.enumerated() {
+            guard let id = started.run, let run = node.observedRun(id),
+                !run.status.isEnded || run.endedIndex > backupIndex
+            else { continue }
+            (workflows[index].result, workflows[index].toldStatus) = (nil, nil)
+            workflows[index].hasLostCancellation = started.isCancelled
+            busyCount += 1
+            openRunCount += 1
+            simulation.statistics.workflowsEnded -= 1
+            loop.deliver { [unowned self] in awaitResult(index, id) }
         }
     }
 

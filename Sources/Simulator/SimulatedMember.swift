@@ -3,9 +3,12 @@ import RaftoralBase
 @_spi(Injected) @_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
 import RaftoralStorageTesting
+import RaftoralWeb
 
 /// One machine that may run a node: its disk, which outlives crashes, and the node's present life.
 final class SimulatedMember {
+    static let dataDirectory = "/data"
+
     let slot: Int
     let host: String
     let disk: FaultDisk
@@ -80,11 +83,18 @@ final class SimulatedMember {
         }
     }
 
+    /// Starts the node whose data directory a restore or a recovery has made.
+    func start(as id: NodeID) {
+        nodeID = id
+        start()
+    }
+
     private func run(_ configuration: NodeConfiguration, _ environment: Environment, _ life: Int) async {
         let logger = Logger(label: host) { [log] _ in EventLogHandler(log: log) }
         do throws(NodeError) {
             let started = try await Node.start(
-                configuration, environment: environment, registry: simulation.registry, logger: logger)
+                configuration, environment: environment, registry: simulation.registry, logger: logger,
+                report: { _ in }, wire: { WebServer.start(in: $0, logger: logger) })
             guard life == self.life, state == .starting else { return started.abandon() }
             state = .running
             node = started

@@ -9,7 +9,7 @@ final class SimulatedWorker {
     private let profile: WorkerProfile
     private let checker: ExecutionChecker
     private var random: SeededRandom
-    private var process: WorkerProcess?
+    private(set) var process: WorkerProcess?
     private(set) var lifeCount = 0
 
     init(number: Int, _ simulation: Simulation, _ profile: WorkerProfile, _ checker: ExecutionChecker) {

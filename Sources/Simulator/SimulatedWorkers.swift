@@ -1,8 +1,10 @@
+import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
 
 /// The SDK workers of one simulation, and the client whose workflows they advance.
 final class SimulatedWorkers {
+    private let checker: ExecutionChecker
     private let client: WorkerClient
     private let workers: [SimulatedWorker]
 
@@ -11,6 +13,7 @@ final class SimulatedWorkers {
         guard simulation.options.usesWorkers, var profile = simulation.profile.workers else { return nil }
         profile.thinkMilliseconds = simulation.options.workerThinkMilliseconds ?? profile.thinkMilliseconds
         let checker = ExecutionChecker(simulation.checker)
+        self.checker = checker
         client = WorkerClient(simulation, profile, checker)
         workers = (0..<profile.workerCount).map { [profile] in
             SimulatedWorker(number: $0, simulation, profile, checker)
@@ -30,6 +33,13 @@ final class SimulatedWorkers {
     var tails: [(host: String, lines: [String])] {
         workers.map { ($0.host, $0.log.tail) } + [(client.host, client.log.tail)]
     }
+
+    func willRestore() {
+        checker.forgetAttempts()
+        for worker in workers { worker.process?.markCacheAsStale() }
+    }
+
+    func resume(afterRestoreOf backupIndex: LogIndex, _ node: Node) { client.resume(afterRestoreOf: backupIndex, node) }
 
     func check(_ node: Node) {
         client.check(node)

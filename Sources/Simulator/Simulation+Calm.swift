@@ -10,6 +10,6 @@ extension Simulation {
     /// No fault has lasted, no node has started and no leader has changed. Lost packets can delay any call for any time.
     func isCalm(since time: Nanoseconds) -> Bool {
         profile.lossPerMille == 0 && disturbedUntil + Self.settlingTime <= time && leaving == nil && damage == nil
-            && diskCopy == nil && active.allSatisfy { $0.state == .running }
+            && diskCopy == nil && !fullDisks.isUnderWay && active.allSatisfy { $0.state == .running }
     }
 }

@@ -57,7 +57,7 @@ extension Simulation {
         network.healAll()
         for member in members {
             member.disk.removeFaults()
-            member.disk.limitCapacity(to: nil)
+            if !fullDisks.isUnderWay { member.disk.limitCapacity(to: nil) }
             member.disk.exhaust(false)
             member.setWorkLatency(profile.workLatency)
             member.resume()

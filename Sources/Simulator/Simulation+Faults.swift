@@ -1,7 +1,6 @@
 @_spi(Simulation) import RaftoralNode
 import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
-import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralProtobuf
 
@@ -50,7 +49,8 @@ extension Simulation {
             // Some file systems need room for what takes the place of something else, too.
             if choice.chance(perMille: 400) { victim.disk.exhaust(true) }
             victim.disk.limitCapacity(to: victim.disk.usedByteCount)
-            world.schedule(after: fault.duration) {
+            world.schedule(after: fault.duration) { [unowned self] in
+                guard !fullDisks.isUnderWay else { return }
                 victim.disk.limitCapacity(to: nil)
                 victim.disk.exhaust(false)
             }
@@ -65,6 +65,9 @@ extension Simulation {
         case .olderDisk: copyDisk(of: victim, .older, fault, &choice)
         case .replaceNode: replaceNode(&choice)
         case .moveNode: moveNode(&choice, after: fault.duration)
+        case .backUp: backups.fetch(from: victim)
+        case .loseMajority: disasters.loseMajority(seed: choice.next())
+        case .allDisksFull: fullDisks.begin()
         case .depose: deposesUntil = max(deposesUntil, world.now + fault.duration)
         case .clockJump:
             // From a correction to a wrong time zone and a wrong day.
@@ -165,31 +168,5 @@ extension Simulation {
         on member: SimulatedMember, _ path: String, _ request: Request, _ type: Response.Type
     ) {
         operators.call(member.address, path, request, type)
-    }
-}
-
-/// The machine that operators sit at.
-final class OperatorMachine {
-    private let loop: SimulatedLoop
-    private let environment: Environment
-    private var random: SeededRandom
-
-    init(_ simulation: Simulation) {
-        random = simulation.world.random("operators")
-        loop = SimulatedLoop(world: simulation.world, host: "ops")
-        let interface = simulation.network.interface(of: loop)
-        environment = loop.environment(
-            network: interface, disk: MachineDisk(.init(), liesAboutSync: false), randomSeed: random.next())
-    }
-
-    func call<Request: WireMessage, Response: WireMessage>(
-        _ target: HostPort, _ path: String, _ request: Request, _ type: Response.Type
-    ) {
-        loop.deliver { [self] in
-            let client = NodeClient(
-                environment: environment, limits: WireLimits(), target: target,
-                random: SeededRandom(seed: random.next()))
-            client.call(path, request, type, timeout: .seconds(5)) { _ in client.close() }
-        }
     }
 }

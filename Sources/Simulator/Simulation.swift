@@ -4,53 +4,6 @@ import RaftoralBase
 @_spi(Injected) import RaftoralRaft
 import RaftoralRuntime
 
-/// What came of one run.
-public struct SimulationOutcome: Sendable {
-    public var seed: UInt64
-    public var violation: Violation?
-    public var traceHash: UInt64
-    public var stepCount: UInt64
-    /// How much virtual time has passed.
-    public var virtualTime: Nanoseconds
-    public var statistics: SimulationStatistics
-    public var schedule: [Fault]
-    /// The last events of each node.
-    public var tails: [(host: String, lines: [String])]
-
-    public var isPassed: Bool { violation == nil }
-}
-
-public struct SimulationStatistics: Sendable {
-    public var workflowsStarted = 0
-    public var workflowsEnded = 0
-    public var variableOperations = 0
-    public var unknownOutcomes = 0
-    /// Workflows that SDK workers advance.
-    public var executionsStarted = 0
-    public var executionsEnded = 0
-    public var signals = 0
-    public var workerLives = 0
-    public var scenarios = 0
-    /// Those of them to which the rules with a time applied throughout.
-    public var calmScenarios = 0
-    /// With `recordsCommands`: the kinds of commands that a node has accepted, such as `ExecutionCommand.reset`.
-    var acceptedCommands: Set<String> = []
-    public var entries = 0
-    public var leaders = 0
-    public var installedSnapshots = 0
-    public var faults = 0
-    public var lives = 0
-    public var flippedBytes = 0
-    /// Whose data was damaged, and that others took the place of.
-    public var replacedMachines = 0
-    /// Whose data was damaged, and that have fetched it again as other members.
-    public var repairedMachines = 0
-    /// Starts from copies of disks that were refused.
-    public var refusedCopies = 0
-    /// Histories of variables that would have taken too long to judge.
-    public var undecidedHistories = 0
-}
-
 extension RegisterOperation {
     /// What the operation writes; nil when it writes nothing.
     fileprivate var value: String? {
@@ -76,6 +29,9 @@ final class Simulation {
     private var workers: SimulatedWorkers?
     private var scenarios: Scenarios?
     private(set) lazy var operators = OperatorMachine(self)
+    private(set) lazy var backups = Backups(self)
+    private(set) lazy var disasters = Disasters(self)
+    private(set) lazy var fullDisks = FullDisks(self)
     var statistics = SimulationStatistics()
     /// Outside the cluster, by their hosts.
     var servers: [String: SimulatedHTTPClient.Server] = [:]
@@ -92,7 +48,7 @@ final class Simulation {
     var disturbedUntil: Nanoseconds = 0
     /// Runs from `diskCopy`, beside the original.
     var copiedMachine: CopiedMachine?
-    /// No other faults, for the sake of `diskCopy`.
+    /// No other faults, for the sake of `diskCopy` or `fullDisks`.
     var isCalmed = false
     /// Until when whoever begins to lead is cut off.
     var deposesUntil: Nanoseconds = 0
@@ -103,7 +59,8 @@ final class Simulation {
         world = SimulatedWorld(seed: options.seed)
         world.traceSink = options.traceSink
         var draw = world.random("profile")
-        let drawn = options.isChurning ? FaultProfile.churn(drawnFrom: &draw) : FaultProfile(drawnFrom: &draw)
+        var drawn = options.isChurning ? FaultProfile.churn(drawnFrom: &draw) : FaultProfile(drawnFrom: &draw)
+        if options.usesWorkers, !options.isChurning { drawn.drawOperations(world.random("operations")) }
         var profile = options.profile ?? drawn
         profile.weights = options.weights ?? profile.weights
         if let scenarios = options.onlyScenarios {
@@ -146,6 +103,7 @@ final class Simulation {
         checkEnd()
         if checker.violation == nil { checkVariables() }
         surviveOutage()
+        restoreBackup()
         statistics.entries = checker.entryCount
         statistics.leaders = checker.leaderCount
         statistics.installedSnapshots = checker.installedSnapshotCount
@@ -154,7 +112,7 @@ final class Simulation {
             seed: options.seed, violation: checker.violation, traceHash: world.traceHash, stepCount: world.stepCount,
             virtualTime: world.now, statistics: statistics, schedule: schedule,
             tails: members.map { ($0.host, $0.log.tail) } + clients.map { ($0.host, $0.log.tail) }
-                + (workers?.tails ?? []) + (scenarios?.tails ?? []))
+                + (workers?.tails ?? []) + (scenarios?.tails ?? []) + [("ops", operators.log.tail)])
         dismantle()
         return outcome
     }
@@ -206,6 +164,7 @@ final class Simulation {
             replaceDamaged()
             guard world.now >= compareAt else { continue }
             checker.compareStates(members.compactMap(\.node))
+            if options.usesWorkers { checker.checkDerivedTables(of: members.compactMap(\.node)) }
             compareAt = world.now + .seconds(profile.compareSeconds)
         }
         isRough = false
@@ -229,12 +188,13 @@ final class Simulation {
             switchOffRemoved()
             replaceDamaged()
             return clients.allSatisfy(\.isIdle) && workers?.isIdle != false && diskCopy == nil && isDamageDealtWith
-                && scenarios?.isIdle != false && hasOneLeaderPerGroup
+                && !fullDisks.isUnderWay && !backups.isFetching && scenarios?.isIdle != false && hasOneLeaderPerGroup
                 && allAppliedTheSame
                 && (!options.isChurning || hasSettled)
         }
         guard !hasRecovered, checker.violation == nil else { return }
-        checker.fail((hasOneLeaderPerGroup ? scenarios?.goal?.rule : nil) ?? "liveness", whatIsMissing)
+        checker.fail(
+            (hasOneLeaderPerGroup ? (operators.goal ?? scenarios?.goal)?.rule : nil) ?? "liveness", whatIsMissing)
     }
 
     var active: [SimulatedMember] { members.filter { $0.state != .empty && $0.state != .removed } }
@@ -266,7 +226,8 @@ final class Simulation {
             return "\(member.host) is node \(node.id) [\(groups.joined(separator: "; "))]"
         }
         let waiting =
-            clients.compactMap(\.waitingFor) + [workers?.waitingFor, scenarios?.goal?.detail].compactMap { $0 }
+            clients.compactMap(\.waitingFor)
+            + [workers?.waitingFor, scenarios?.goal?.detail, operators.goal?.detail].compactMap { $0 }
         return "no recovery within \(options.recoverySeconds) s: " + (nodes + waiting).joined(separator: ", ")
     }
 
@@ -274,6 +235,7 @@ final class Simulation {
         guard checker.violation == nil else { return }
         checker.compareStates(members.compactMap(\.node), whole: true)
         compareChecksums()
+        checker.checkDerivedTables(of: members.compactMap(\.node), whole: true)
     }
 
     private func checkEnd() {
@@ -323,12 +285,29 @@ final class Simulation {
         checkEnd()
     }
 
+    /// A new cluster begins with the newest backup. The workers keep running, and the workflows that were open then end again.
+    private func restoreBackup() {
+        // A restore repeats steps, which the outside systems of a program's own workflows need not expect.
+        guard checker.violation == nil, options.register == nil, let backup = backups.newest else { return }
+        damage = nil
+        disasters.restore(backup)
+        workers?.willRestore()
+        pass(.seconds(options.recoverySeconds)) { !disasters.isUnderWay && active.first?.node != nil }
+        guard let node = active.first?.node else { return checker.fail("liveness", whatIsMissing) }
+        for client in clients { client.resume(afterRestoreOf: backup.index, node) }
+        workers?.resume(afterRestoreOf: backup.index, node)
+        awaitRecovery()
+        endTogether()
+        checkEnd()
+    }
+
     private func dismantle() {
         for member in members { member.end(silently: true, losesUnsynced: false) }
         copiedMachine?.end()
         for client in clients { client.end() }
         workers?.end()
         scenarios?.end()
+        operators.end()
     }
 
     // MARK: - Members
@@ -340,15 +319,25 @@ final class Simulation {
         return member
     }
 
+    /// No machine is being removed, repaired or copied.
+    var areMembersSteady: Bool { leaving == nil && damage == nil && diskCopy == nil && !options.isChurning }
+
+    /// The new cluster cannot know the ids that the old one gave out after the state from which it continues.
+    func forgetCluster(succeededBy first: NodeID) {
+        usedIDs = usedIDs.filter { $0.key < first }
+        checker.forgetCluster()
+    }
+
     func configuration(of member: SimulatedMember) -> NodeConfiguration {
         let others = members.filter { $0 !== member && $0.nodeID != nil && $0.state != .removed }
         let isRepairing = isRepairing(member)
         let isFirst = member.slot == 0 && !isRepairing
         var configuration = NodeConfiguration(
-            address: member.address, dataDirectory: "/data", bootstrap: isFirst,
+            address: member.address, dataDirectory: SimulatedMember.dataDirectory, bootstrap: isFirst,
             peers: isFirst ? [] : others.map(\.address), discoveryTimeoutSeconds: 10, hostName: member.host,
             limits: limits(of: member.slot))
         configuration.repairsFromPeers = isRepairing
+        configuration.servesHTTP = options.usesWorkers && profile.scenarios.contains(.completion)
         configuration.allowedURLs = SimulatedHTTPClient.allowedURLs
         // What an older copy says to be durable is less than the node has promised.
         configuration.observer = isStartingCopy(member) && !isRepairing ? nil : checker
@@ -358,13 +347,18 @@ final class Simulation {
     }
 
     /// Small, so that snapshots, segments and windows come to their ends often.
-    private func limits(of slot: Int) -> Limits {
+    func limits(of slot: Int) -> Limits {
         var limits = Limits()
         limits.log.segmentByteCount = 64 << 10
         limits.log.recordByteCountMax = 32 << 10
         limits.log.batchByteCountMax = 32 << 10
         limits.log.fillByteCount = 16 << 10
         limits.log.reserveByteCount = 16 << 10
+        if profile.weights[.allDisksFull, default: 0] > 0 {
+            // The reserve of a disk is 4 times that of the log, and must have space for the journal of a store.
+            (limits.log.segmentByteCount, limits.log.fillByteCount) = (256 << 10, 256 << 10)
+            limits.log.reserveByteCount = 256 << 10
+        }
         limits.log.snapshotByteCountMax = 16 << 20
         limits.raft.messageByteCountMax = 16 << 10
         limits.raft.tickMilliseconds = profile.tickMilliseconds

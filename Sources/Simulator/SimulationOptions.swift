@@ -44,6 +44,8 @@ public struct SimulationOptions: Sendable {
     @_spi(Injected) public var coreBugs: InjectedBugs = []
     /// An injected bug: every node applies the returned command instead of the one in its log.
     package var distortion: (@Sendable (ExecutionCommand) -> ExecutionCommand)?
+    /// An injected bug: a restore or a recovery ends with this SQL in its new store.
+    package var storeDistortion: String?
     /// Whether the statistics list the kinds of accepted commands, which takes time.
     var recordsCommands = false
     /// Nodes execute only a few Swift runs at once, and each new leader brings a limit of its own into the log.
@@ -67,6 +69,8 @@ public struct SimulatedBugs: OptionSet, Sendable, Hashable {
 
     /// The disk says that data is durable when it is not.
     public static let lyingDisk = SimulatedBugs(rawValue: 1 << 0)
+    /// A node does not know that its state comes from a backup.
+    public static let forgetsRestores = SimulatedBugs(rawValue: 1 << 1)
 }
 
 /// How rough the world is. Every class of faults gets another weight from each seed, some none at all, so that each meets
@@ -131,6 +135,12 @@ public struct FaultProfile: Sendable {
         workers = WorkerProfile(drawnFrom: &further, thinkMilliseconds: thinkMilliseconds)
         scenarios = ScenarioKind.ordinary
     }
+
+    /// These weights come from a stream of their own, so that a seed without them keeps its faults.
+    mutating func drawOperations(_ stream: SeededRandom) {
+        var random = stream
+        for kind in Fault.Kind.operations { weights[kind] = random.chance(perMille: 700) ? 0 : random.draw(2...6) }
+    }
 }
 
 /// One fault, planned before the run begins, so that leaving some out does not change the others.
@@ -177,10 +187,19 @@ public struct Fault: Sendable, CustomStringConvertible {
         case replaceNode
         /// Under churn only: a node is started again at another address.
         case moveNode
+        /// An operator fetches a backup. The run ends with a restore of the newest one.
+        case backUp
+        /// All machines are lost but for one disk, from which an operator recovers the cluster.
+        case loseMajority
+        /// All disks fill up to their reserves, until an operator has deleted a workflow.
+        case allDisksFull
+
+        static let operations: [Kind] = [.backUp, .loseMajority, .allDisksFull]
 
         /// What any seed may draw. Others would change the course of every seed that is written down somewhere.
         static let drawn = allCases.filter {
             ![.flipByte, .copyDisk, .olderDisk, .depose, .replaceNode, .moveNode].contains($0)
+                && !operations.contains($0)
         }
     }
 

@@ -10,6 +10,7 @@ extension SimulationOutcome {
             + "scenarios \(s.scenarios) (\(s.calmScenarios) calm) entries \(s.entries) leaders \(s.leaders) "
             + "snapshots \(s.installedSnapshots) faults \(s.faults) lives \(s.lives) "
             + "flipped \(s.flippedBytes) replaced \(s.replacedMachines) repaired \(s.repairedMachines) copies \(s.refusedCopies)"
+            + " backups \(s.backups) restores \(s.restores) recoveries \(s.recoveries) full \(s.fullDisks)"
             + (s.undecidedHistories > 0 ? " undecided" : "")
     }
 

@@ -198,6 +198,23 @@ final class WorkerClient {
         openCount -= 1
     }
 
+    /// Forgets the runs that began after the backup. Those that were open in it get their signals again, and have to end again.
+    func resume(afterRestoreOf backupIndex: LogIndex, _ node: Node) {
+        runs.removeAll { node.observedExecution(workflowID: $0.workflowID) == nil }
+        for (index, started) in runs.enumerated() {
+            guard let run = node.observedExecution(workflowID: started.workflowID),
+                run.isRunning || run.state.closedIndex > backupIndex
+            else { continue }
+            runs[index] = StartedRun(workflowID: started.workflowID, input: started.input, runID: started.runID)
+            openCount += 1
+            simulation.statistics.executionsEnded -= 1
+            loop.deliver { [unowned self] in
+                signal(index, 1, of: Int(started.input.signalCount))
+                awaitEnd(index, [])
+            }
+        }
+    }
+
     /// Every acknowledged run is there, once, with the history that its client read.
     func check(_ node: Node) {
         for started in runs where !started.runID.isEmpty {

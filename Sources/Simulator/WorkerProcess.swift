@@ -6,6 +6,8 @@ import RaftoralTransport
 
 /// One life of a worker: it polls, and answers.
 final class WorkerProcess {
+    static let evictionRule = "after a restore a worker evicts a run before it gets a task of it"
+
     let loop: SimulatedLoop
     var onCrash: () -> Void = {}
     var log: EventLog?
@@ -19,6 +21,8 @@ final class WorkerProcess {
     private var connections: [NodeConnection] = []
     /// Runs as far as this worker has brought them, by their ids.
     private var cache: [String: WorkerWorkflow] = [:]
+    /// The cached runs that may have events which a restore has undone.
+    private var staleRunIDs: Set<String> = []
     private var isOver = false
 
     private typealias Path = TemporalWorkflowServicePath
@@ -48,7 +52,7 @@ final class WorkerProcess {
             let queue = Temporal.TaskQueue(name: WorkerWorkflow.taskQueue, kind: .normal)
             for queue in [queue, stickyQueue] {
                 let request = Temporal.PollWorkflowTaskQueueRequest(
-                    namespace: "default", taskQueue: queue, identity: identity)
+                    namespace: "default", taskQueue: queue, identity: identity, binaryChecksum: "simulator")
                 poll(Path.pollWorkflowTaskQueue, request, over: connect()) { [unowned self] in take($0) }
             }
             for _ in 0..<2 {
@@ -70,6 +74,8 @@ final class WorkerProcess {
         isOver = true
         loop.crash(endWork: { _ in }) { for connection in connections { connection.close() } }
     }
+
+    func markCacheAsStale() { staleRunIDs = Set(cache.keys) }
 
     private func after(_ milliseconds: UInt64, _ action: @escaping () -> Void) {
         _ = environment.clock.schedule(after: .milliseconds(milliseconds), action)
@@ -125,6 +131,10 @@ final class WorkerProcess {
 
     private func take(_ task: Temporal.PollWorkflowTaskQueueResponse) {
         guard !task.taskToken.isEmpty, let execution = task.workflowExecution else { return }
+        guard !task.isEviction else { return evict(execution.runID, task) }
+        if staleRunIDs.contains(execution.runID) {
+            checker.fail(Self.evictionRule, "\(identity), run \(execution.runID)")
+        }
         let events = Temporal.events(of: task.history)
         guard task.nextPageToken.isEmpty, let first = events.first,
             var workflow = first.eventID == 1 ? WorkerWorkflow() : cache[execution.runID],
@@ -138,6 +148,20 @@ final class WorkerProcess {
             )
         }
         answer(task, execution.runID, workflow)
+    }
+
+    private func evict(_ run: String, _ task: Temporal.PollWorkflowTaskQueueResponse) {
+        cache[run] = nil
+        staleRunIDs.remove(run)
+        fail(task)
+    }
+
+    private func fail(_ task: Temporal.PollWorkflowTaskQueueResponse) {
+        let request = Temporal.RespondWorkflowTaskFailedRequest(
+            taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, identity: identity, namespace: "default")
+        connections[0].insist(
+            Path.respondWorkflowTaskFailed, request, Temporal.RespondWorkflowTaskFailedResponse.self, attempts: 4
+        ) { [unowned self] in check($0, of: Path.respondWorkflowTaskFailed) }
     }
 
     /// A worker that gets the newest events of a run that it does not have reads the others.
@@ -163,14 +187,7 @@ final class WorkerProcess {
         let mishap = drawMishap()
         if let mishap { log?.record("\(mishap) with a workflow task of run \(run)") }
         cache[run] = nil
-        if mishap == .fail {
-            let request = Temporal.RespondWorkflowTaskFailedRequest(
-                taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, identity: identity,
-                namespace: "default")
-            return connections[0].insist(
-                Path.respondWorkflowTaskFailed, request, Temporal.RespondWorkflowTaskFailedResponse.self, attempts: 4
-            ) { [unowned self] in check($0, of: Path.respondWorkflowTaskFailed) }
-        }
+        if mishap == .fail { return fail(task) }
         let request = Temporal.RespondWorkflowTaskCompletedRequest(
             taskToken: task.taskToken, commands: workflow.commands.map { Temporal.Command(attributes: $0) },
             identity: identity,
@@ -191,6 +208,7 @@ final class WorkerProcess {
             check(result, of: Path.respondWorkflowTaskCompleted)
             guard case .success(let answer) = result else { return }
             cache[run] = workflow
+            staleRunIDs.remove(run)
             if let next = answer.workflowTask { take(next) }
             for activity in answer.activityTasks { execute(activity) }
         }

@@ -199,7 +199,10 @@ struct SimulatorCommand: ParsableCommand {
 
     private func runInjected(_ bug: InjectedBug, _ seed: UInt64) throws {
         var options = bug.options(seed: seed)
-        if control { (options.bugs, options.nodeBugs, options.coreBugs, options.distortion) = ([], [], [], nil) }
+        if control {
+            (options.bugs, options.nodeBugs, options.coreBugs) = ([], [], [])
+            (options.distortion, options.storeDistortion) = (nil, nil)
+        }
         let outcome = simulate(options)
         guard let violation = outcome.violation else { return }
         if minimise {
@@ -237,6 +240,7 @@ struct SimulatorCommand: ParsableCommand {
             var rule = ""
             let result = Child.run(["--injected", "\(number)", "--seed", "\(seed)"]) { rule = $0 }
             if result.isSuccess { continue }
+            if let required = InjectedBug.all[number].rule, !rule.hasPrefix("\(required) |") { continue }
             if rule.isEmpty {
                 rule = "the program's own invariant | \(result.brokenPlace ?? result.ending)"
             }

@@ -8,8 +8,6 @@ final class CommandCoverageTests: XCTestCase {
     private static let exemptions = [
         "WorkflowCommand.timerFire": "Only earlier releases propose it.",
         "ExecutionCommand.adoptFunctions": "It converts runs of release 0.1.0, which no new cluster has.",
-        "ExecutionCommand.completeOperation": "It comes from an HTTP request, and simulated nodes serve only gRPC.",
-        "ExecutionCommand.resetPiece": "No scenario resets across an ended successor. ForgottenRunTests simulates it.",
     ]
 
     func testEveryScenarioEndsInACalmClusterAndEveryCommandIsAccepted() throws {
@@ -42,7 +40,7 @@ final class CommandCoverageTests: XCTestCase {
             options.weights = [.kill: 1, .transferLeader: 2, .reset: 3, .isolate: 1]
             options.hasTightLimits = true
             options.workerThinkMilliseconds = 300
-            if seed % 4 == 0 { options.playOnly([.batch, .updates, .signals]) }
+            if seed % 4 == 0 { options.playOnly([.batch, .updates, .signals, .reset]) }
             _ = run(options, "seed \(seed)")
         }
 
@@ -50,14 +48,6 @@ final class CommandCoverageTests: XCTestCase {
         for name in Self.exemptions.keys {
             XCTAssertTrue(all.contains { $0.lowercased() == name.lowercased() }, "\(name) does not exist")
             XCTAssertFalse(accepted.contains(name.lowercased()), "\(name) needs no exemption")
-        }
-    }
-
-    func testEachDistortedCommandBreaksTheRuleOfItsScenario() {
-        for bug in InjectedBug.ofCommands {
-            let seeds = bug.firstSeed..<bug.firstSeed + bug.seedCount
-            let rules = seeds.lazy.map { simulate(bug.options(seed: $0)).violation?.invariant }
-            XCTAssertTrue(rules.contains { $0 == bug.rule }, bug.name)
         }
     }
 

@@ -50,7 +50,7 @@ package protocol StateMachine: AnyObject {
 /// The machines of all groups but that of the membership, and the tables in which they keep their state.
 package struct StateMachines {
     package let schema: StateSchema
-    let make: (GroupID) -> any StateMachine
+    package let make: (GroupID) -> any StateMachine
 
     package init(schema: StateSchema, make: @escaping (GroupID) -> any StateMachine) {
         self.schema = schema

@@ -2,6 +2,7 @@ import RaftoralEngine
 import RaftoralTemporalMessages
 
 /// A workflow replaces a search attribute and a memo, and an operator changes its priority. Lists and descriptions follow.
+/// Then the operator adds a second attribute, and removes it.
 enum AttributeScenario {
     static let rule = "lists and descriptions have the newest attributes and options of a run"
 
@@ -44,6 +45,18 @@ enum AttributeScenario {
             let fields = (try? Temporal.Memo(decoding: $0.workflowExecutionInfo?.memo ?? []))?.fields
             script.require(fields == ["kept": memo("old"), "changed": memo("new")], "the run has another memo")
             script.require($0.workflowExecutionInfo?.priority == priority, "the run has another priority")
+        }
+        addAndRemoveAttribute(script)
+    }
+
+    private static func addAndRemoveAttribute(_ script: Script) {
+        let removed = "Removed" + script.name.filter(\.isNumber)
+        script.call(Temporal.AddSearchAttributesRequest(searchAttributes: [removed: .keyword], namespace: "default"))
+        script.call(Temporal.RemoveSearchAttributesRequest(searchAttributes: [removed], namespace: "default"))
+        script.call(Temporal.ListSearchAttributesRequest(namespace: "default")) {
+            script.require($0.customAttributes[attribute] == .keyword, "another attribute is removed")
+            // Under faults a late copy of the first call may add the attribute again.
+            script.require($0.customAttributes[removed] == nil || !script.client.isCalm, "a removed attribute stays")
         }
     }
 }

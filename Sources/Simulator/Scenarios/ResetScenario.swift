@@ -2,6 +2,8 @@ import RaftoralTemporalMessages
 
 /// A workflow starts a child, gets a signal, continues as new and gets another one. An operator resets the first run to its first
 /// workflow task, or to the task after the start of the child, repeats the request, and deletes the first run.
+///
+/// In half of the plays the second run has continued as new, too. Its large signal then travels ahead of the reset, in pieces.
 enum ResetScenario {
     static let rule = "a reset begins one run, which has each signal once"
 
@@ -9,8 +11,13 @@ enum ResetScenario {
         let (name, client) = (script.name, script.client)
         var (firstRunID, newRunID, finishEventID) = ("", "", Int64(0))
         let keepsChild = client.random.chance(perMille: 500)
+        let hasThirdRun = client.random.chance(perMille: 500)
+        let input = Temporal.payloads(text: String(repeating: "~", count: hasThirdRun ? 1_500 : 1))
+        var secondRunID = ""
         func signal(_ text: String) -> Temporal.SignalWorkflowExecutionRequest {
-            .init(namespace: "default", workflowExecution: .init(workflowID: name), signalName: text, requestID: text)
+            .init(
+                namespace: "default", workflowExecution: .init(workflowID: name), signalName: text, input: input,
+                requestID: text)
         }
         func reset() -> Temporal.ResetWorkflowExecutionRequest {
             .init(
@@ -18,7 +25,11 @@ enum ResetScenario {
                 workflowTaskFinishEventID: finishEventID, requestID: "reset")
         }
         script.call(client.startRequest(name)) { firstRunID = $0.runID }
-        script.serveWorkflows { decide($0.events, name, isFirstRun: $0.workflowExecution?.runID == firstRunID) }
+        script.serveWorkflows { task in
+            if task.workflowExecution?.runID == firstRunID { return decideInFirstRun(task.events, name) }
+            let isSecondRun = task.events.start.continuedExecutionRunID == firstRunID
+            return isSecondRun && hasThirdRun ? continueAfterSignal(task.events) : []
+        }
         script.wait(for: "its child", asking: script.describe(name)) {
             $0.pendingChildren.first?.runID.isEmpty == false && $0.pendingWorkflowTask == nil
         }
@@ -28,9 +39,15 @@ enum ResetScenario {
         }
         script.call(signal("one"))
         script.wait(for: "its second run", asking: script.describe(name)) {
-            $0.workflowExecutionInfo?.execution?.runID != firstRunID
+            secondRunID = $0.workflowExecutionInfo?.execution?.runID ?? ""
+            return secondRunID != firstRunID
         }
         script.call(signal("two"))
+        if hasThirdRun {
+            script.wait(for: "its third run", asking: script.describe(name)) {
+                $0.workflowExecutionInfo?.execution?.runID != secondRunID
+            }
+        }
         script.call(reset()) { newRunID = $0.runID }
         script.call(reset()) { script.require($0.runID == newRunID, "a repeated reset begins another run") }
         script.call(signal("two"))
@@ -43,6 +60,9 @@ enum ResetScenario {
         script.readHistory(of: name, runID: newRunID) { events in
             let signals = events.compactMap(\.signalName)
             script.require(signals == ["one", "two"], "the new run has the signals \(signals)")
+            for case .workflowExecutionSignaledEventAttributes(let signal)? in events.map(\.attributes) {
+                script.require(signal.input == input, "the signal '\(signal.signalName)' has another input")
+            }
             let count = events.count(of: .childWorkflowExecutionStarted)
             script.require(count == (keepsChild ? 1 : 0), "the new run has \(count) children")
         }
@@ -50,10 +70,9 @@ enum ResetScenario {
         script.terminate("\(name)-child")
     }
 
-    private static func decide(_ events: [Temporal.HistoryEvent], _ name: String, isFirstRun: Bool)
+    private static func decideInFirstRun(_ events: [Temporal.HistoryEvent], _ name: String)
         -> [Temporal.Command.Attributes]
     {
-        guard isFirstRun else { return [] }
         guard events.has(.startChildWorkflowExecutionInitiated) else {
             return [
                 .startChildWorkflowExecutionCommandAttributes(
@@ -62,6 +81,10 @@ enum ResetScenario {
                         taskQueue: .init(name: "\(name)-unserved"), parentClosePolicy: .abandon))
             ]
         }
-        return events.has(.workflowExecutionSignaled) ? [.continueAsNewWorkflowExecutionCommandAttributes(.init())] : []
+        return continueAfterSignal(events)
+    }
+
+    private static func continueAfterSignal(_ events: [Temporal.HistoryEvent]) -> [Temporal.Command.Attributes] {
+        events.has(.workflowExecutionSignaled) ? [.continueAsNewWorkflowExecutionCommandAttributes(.init())] : []
     }
 }

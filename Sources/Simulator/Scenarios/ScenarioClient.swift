@@ -145,6 +145,17 @@ final class ScenarioClient {
         }
     }
 
+    /// Sends a request over HTTP to any node. The status is nil if the request has to be sent again.
+    func post(_ path: String, fields: [String], json: String, completion: @escaping (_ status: Int?) -> Void) {
+        guard let target = random.pick(simulation.active)?.address else { return completion(nil) }
+        HTTPPost.send(to: target, path, fields: fields, json: json, environment) { [weak self] status in
+            guard let self, goal != nil else { return }
+            if let status, status != 429, status <= 500 { return completion(status) }
+            disturb()
+            completion(nil)
+        }
+    }
+
     // MARK: - Workflows
 
     func startRequest(_ id: String, queue: String? = nil, input: String = "") -> Temporal.StartWorkflowExecutionRequest

@@ -45,6 +45,7 @@ final class ScenarioWorker {
 
     private func take(_ task: WorkflowTask?) {
         guard let task, !task.taskToken.isEmpty else { return }
+        guard !task.isEviction else { return fail(task) }
         let dropPerMille = client.simulation.isRough ? client.simulation.profile.workers?.dropPerMille ?? 0 : 0
         if client.random.chance(perMille: dropPerMille / 2) { client.disturb() } else { readPages(of: task) }
     }
@@ -108,6 +109,9 @@ extension Temporal.PollWorkflowTaskQueueResponse {
         // Pages that were read later may have events from after the start of the task.
         Temporal.events(of: history).filter { startedEventID == 0 || $0.eventID <= startedEventID }
     }
+
+    /// The ids of its events are beyond any history, so an SDK fails it and evicts the run.
+    var isEviction: Bool { startedEventID > 1_000_000_000 }
 
     func completion(_ commands: [Temporal.Command.Attributes] = []) -> Temporal.RespondWorkflowTaskCompletedRequest {
         Temporal.RespondWorkflowTaskCompletedRequest(

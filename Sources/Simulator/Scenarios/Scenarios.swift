@@ -64,6 +64,10 @@ public enum ScenarioKind: Sendable {
     case jobs
     /// The code of a Swift workflow does not fit its history.
     case stall
+    /// An operator stops a batch job.
+    case stoppedJob
+    /// A handler completes a Nexus operation over HTTP.
+    case completion
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
@@ -72,7 +76,7 @@ public enum ScenarioKind: Sendable {
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
         .schedule, .urls,
         .children, .cancellation, .attributes, .cron, .reset, .withStart, .controls, .standaloneEnds, .registry,
-        .overlap, .jobs, .stall,
+        .overlap, .jobs, .stall, .stoppedJob, .completion,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -106,6 +110,8 @@ public enum ScenarioKind: Sendable {
         case .overlap: Script(client, rule: OverlapScenario.rule, write: OverlapScenario.write)
         case .jobs: Script(client, rule: JobScenario.rule, write: JobScenario.write)
         case .stall: Script(client, rule: StallScenario.rule, write: StallScenario.write)
+        case .stoppedJob: Script(client, rule: StoppedJobScenario.rule, write: StoppedJobScenario.write)
+        case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
         }
     }
 }

@@ -1,5 +1,6 @@
 import DequeModule
 import RaftoralBase
+import RaftoralEngine
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport
@@ -86,7 +87,8 @@ final class Script: Scenario {
 
     func wait(for goal: String, until isReached: @escaping () -> Bool) { wait(for: goal) { $0(isReached()) } }
 
-    private func wait(for goal: String, look: @escaping (_ report: @escaping (Bool) -> Void) -> Void) {
+    /// Repeats `look` until it reports that the goal is reached.
+    func wait(for goal: String, look: @escaping (_ report: @escaping (Bool) -> Void) -> Void) {
         add { [self] next in
             client.expect(rule, goal, calmSeconds: Self.calmSeconds)
             keepLooking(look, next)
@@ -176,13 +178,17 @@ final class Script: Scenario {
     }
 
     /// Starts a handler whose operations begin and never end. It accepts each request to cancel one.
-    func serveOperations(on queue: String, onCancel: @escaping (_ operation: String) -> Void = { _ in }) {
+    func serveOperations(
+        on queue: String, onCancel: @escaping (_ operation: String) -> Void = { _ in },
+        onStart: @escaping (_ callbackToken: String) -> Void = { _ in }
+    ) {
         let request = Temporal.PollNexusTaskQueueRequest(namespace: "default", taskQueue: .init(name: queue))
         run { [client] in
             client.keepPolling(request, over: client.connect()) { task in
                 var response = Temporal.NexusResponse()
                 switch task.request?.variant {
-                case .startOperation:
+                case .startOperation(let start):
+                    onStart(start.callbackHeader[NexusEndpoints.callbackTokenHeader] ?? "")
                     response.variant = .startOperation(.init(variant: .asyncSuccess(.init(operationToken: queue))))
                 case .cancelOperation(let cancel):
                     onCancel(cancel.operation)

@@ -1,0 +1,76 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralStorage
+
+/// Fetches backups with the calls of `raftoral backup`, under whatever load and faults there are.
+final class Backups {
+    static let rule = "a backup has everything that was acknowledged before it"
+
+    private unowned let simulation: Simulation
+    /// The one that the simulation restores at its end.
+    private(set) var newest: Backup?
+    private(set) var isFetching = false
+
+    private static let callTimeout = Nanoseconds.seconds(10)
+
+    init(_ simulation: Simulation) { self.simulation = simulation }
+
+    /// Does nothing while another backup is under way. A backup whose call fails is given up.
+    func fetch(from member: SimulatedMember) {
+        guard !isFetching, member.state == .running, simulation.damage?.member !== member,
+            simulation.diskCopy == nil
+        else { return }
+        isFetching = true
+        let checker = simulation.checker
+        let (disk, acknowledged) = (member.disk.copy(), checker.entries.last?.index ?? 0)
+        simulation.operators.connect(to: member.address) { [self] client in
+            client.call(
+                ClusterServicePath.beginBackup, BeginBackupRequest(), BeginBackupResponse.self,
+                timeout: Self.callTimeout
+            ) { [self] result in
+                guard let begun = try? result.get() else { return giveUp(client, "\(result)") }
+                let index = begun.appliedIndex
+                if index < acknowledged {
+                    checker.fail(Self.rule, "it ends at index \(index), and \(acknowledged) was applied")
+                }
+                read(begun, after: [], client) { [self] file in
+                    // A byte may have flipped in the file meanwhile. The command or the restore would then refuse it.
+                    guard simulation.damage?.member !== member else { return }
+                    guard StateFiles.checksumOf(file) == begun.checksum else {
+                        return checker.fail(Self.rule, "the file from \(member.host) has another checksum")
+                    }
+                    simulation.operators.log.record("has a backup of index \(index) from \(member.host)")
+                    simulation.statistics.backups += 1
+                    // A node that has just joined may have had no store to compare the backup with.
+                    guard OfflineStore.exists(on: disk) else { return }
+                    newest = Backup(file: file, index: index, earlierDisk: disk, entries: checker.entries)
+                }
+            }
+        }
+    }
+
+    private func read(
+        _ backup: BeginBackupResponse, after earlier: [UInt8], _ client: NodeClient,
+        completion: @escaping ([UInt8]) -> Void
+    ) {
+        let request = ReadBackupRequest(backupID: backup.backupID, offset: UInt64(earlier.count))
+        client.call(ClusterServicePath.readBackup, request, ReadBackupResponse.self, timeout: Self.callTimeout) {
+            [self] result in
+            guard let piece = try? result.get().data else { return giveUp(client, "\(result)") }
+            guard piece.isEmpty else { return read(backup, after: earlier + piece, client, completion: completion) }
+            isFetching = false
+            completion(earlier)
+            client.call(
+                ClusterServicePath.endBackup, EndBackupRequest(backupID: backup.backupID), EndBackupResponse.self,
+                timeout: Self.callTimeout
+            ) { _ in client.close() }
+        }
+    }
+
+    private func giveUp(_ client: NodeClient, _ reason: String) {
+        simulation.operators.log.record("gives up a backup: \(reason)")
+        isFetching = false
+        client.close()
+    }
+}

@@ -1,0 +1,52 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralProtobuf
+
+/// The machine that operators sit at.
+final class OperatorMachine {
+    let log: EventLog
+    let loop: SimulatedLoop
+    private unowned let simulation: Simulation
+    private let environment: Environment
+    private var random: SeededRandom
+    private var script: Script?
+
+    init(_ simulation: Simulation) {
+        self.simulation = simulation
+        log = EventLog(world: simulation.world)
+        random = simulation.world.random("operators")
+        loop = SimulatedLoop(world: simulation.world, host: "ops")
+        let interface = simulation.network.interface(of: loop)
+        environment = loop.environment(
+            network: interface, disk: MachineDisk(.init(), liesAboutSync: false), randomSeed: random.next())
+    }
+
+    /// What the script that is under way waits for.
+    var goal: ScenarioClient.Goal? { script?.client.goal }
+
+    /// - Parameter use: runs on the machine's loop, and has to close the client.
+    func connect(to target: HostPort, _ use: @escaping (NodeClient) -> Void) {
+        loop.deliver { [self] in
+            use(
+                NodeClient(
+                    environment: environment, limits: WireLimits(), target: target,
+                    random: SeededRandom(seed: random.next())))
+        }
+    }
+
+    func call<Request: WireMessage, Response: WireMessage>(
+        _ target: HostPort, _ path: String, _ request: Request, _ type: Response.Type
+    ) {
+        connect(to: target) { client in client.call(path, request, type, timeout: .seconds(5)) { _ in client.close() } }
+    }
+
+    /// Plays a script beside the scenarios. A simulation has one at most.
+    func play(_ name: String, rule: String, write: (Script) -> Void) {
+        let client = ScenarioClient(name: name, simulation, environment, log, random: .init(seed: random.next())) {}
+        let script = Script(client, rule: rule, write: write)
+        self.script = script
+        loop.deliver(script.begin)
+    }
+
+    func end() { loop.crash(endWork: { _ in }) { script?.client.close() } }
+}

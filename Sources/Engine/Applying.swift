@@ -38,11 +38,11 @@ extension ExecutionMachine {
             if let run = enter(Target(command)) {
                 change.allow(affordable(receivers(of: command, run), beside: run, lookUp))
             }
-            result = try perform(command, &change)
+            result = try swiftCommands.perform(command, &change)
         } catch {
             result = .refused(error)
         }
-        deliver(&change)
+        deliveries.deliver(&change)
         return (result, change.effects)
     }
 
@@ -84,7 +84,7 @@ extension ExecutionMachine {
         } catch {
             result = .refused(error)
         }
-        deliver(&change)
+        deliveries.deliver(&change)
         if !offers.isEmpty { handOut(to: offers, &change) }
         return (result, change.effects)
     }
@@ -104,7 +104,7 @@ extension ExecutionMachine {
         return run
     }
 
-    /// Nil: the command is new. Otherwise the answer to a repeated proposal.
+    /// Returns the answer to a repeated proposal, or nil if the command is new.
     private func admit(_ context: inout ApplyContext) -> CommandResult? {
         scope = namespaces.standard
         if settings != nil {

@@ -9,7 +9,7 @@ import RaftoralTemporalMessages
 /// store, and some of them in `cache`: whoever applies an entry has fetched its `Needs` first.
 public final class ExecutionMachine {
     public let group: GroupID
-    /// Those that decide what a command does come from `settings`; the others from the node's configuration.
+    /// The limits that decide what a command does come from `settings`; the others come from the node's configuration.
     public internal(set) var limits: WorkflowLimits
     /// Nil in data of release 0.1.0, until a command gives them.
     public internal(set) var settings: MachineSettings?
@@ -19,7 +19,7 @@ public final class ExecutionMachine {
     public let variables = Variables()
     /// The state of features. Each applies the commands that it knows.
     public var components: [any Component] = []
-    /// One of them.
+    /// The component that applies schedule commands.
     package var scheduler: (any Scheduler)?
     package var zones = TimeZones()
     package let endpoints = NexusEndpoints()
@@ -29,16 +29,16 @@ public final class ExecutionMachine {
     public let namespaces = Namespaces()
     /// The namespace of the entry that is being applied. Only the end of a Nexus operation reaches into another one.
     var scope: Namespace
-    /// Of the entry that a feature is applying.
+    /// The index of the entry that a feature is applying.
     package internal(set) var entryIndex: LogIndex = 0
     package let cache = RunCache()
     var remembered = RememberedRuns()
-    /// Of the runs in the cache. Entries whose run has another deadline by now are passed over.
+    /// The deadlines of the runs in the cache. An element is skipped if its run has another deadline by now.
     private var deadlines = Heap<Deadline>()
     /// No run that is only in the store has an earlier one.
     package var firstUncachedDeadline: Deadline?
     public internal(set) var runningCount = 0
-    /// Of the runs that this node has not deleted yet.
+    /// The number of ended runs that this node has not deleted yet.
     var endedCounts: [WorkflowStatus: Int] = [:]
     /// The last entry that has changed a run or a namespace: a list needs the store to have it.
     package var changedIndex: LogIndex = 0
@@ -48,7 +48,7 @@ public final class ExecutionMachine {
     public internal(set) var resetPieces = ResetPieces()
     /// Runs of functions inside nodes that need their owners.
     var owners = RunOwners()
-    /// What the runtimes of nodes have to hear of.
+    /// The effects that wait for the runtime of this node.
     var functionEffects: [Effect] = []
 
     @_spi(Injected) public var injectedBugs = EngineInjectedBugs()
@@ -72,7 +72,7 @@ public final class ExecutionMachine {
 
     // MARK: - Changing runs
 
-    /// What applied commands ask of the runtimes of nodes, since the last time.
+    /// Returns the effects for the runtime since the last call.
     public func takeFunctionEffects() -> [Effect] {
         var taken: [Effect] = []
         swap(&taken, &functionEffects)
@@ -88,10 +88,9 @@ public final class ExecutionMachine {
 
     /// Changes a run, and what this machine keeps about it.
     @discardableResult
-    func update<Failure: Error>(
-        _ run: Execution, _ change: inout Change,
-        _ body: (Execution, inout Change) throws(Failure) -> ExecutionResult
-    ) throws(Failure) -> ExecutionResult {
+    func update<Value, Failure: Error>(
+        _ run: Execution, _ change: inout Change, _ body: (Execution, inout Change) throws(Failure) -> Value
+    ) throws(Failure) -> Value {
         let before = run.byteCount
         defer {
             run.refreshByteCount()
@@ -104,7 +103,7 @@ public final class ExecutionMachine {
             didChange(run, &change)
             if let successor = run.successor {
                 run.successor = nil
-                begin(successor, after: run, &change)
+                starts.begin(successor, after: run, &change)
             }
         }
         let result = try body(run, &change)
@@ -114,27 +113,10 @@ public final class ExecutionMachine {
     }
 
     func didChange(_ run: Execution, _ change: inout Change) {
-        if !run.functionEffects.isEmpty {
-            functionEffects.append(contentsOf: run.functionEffects)
-            run.functionEffects.removeAll(keepingCapacity: true)
-        }
-        noteOwner(of: run)
-        if run.state.slot != nil || run.countedSlot != nil || !run.freedSlots.isEmpty { countSlots(of: run, &change) }
-        if run.state.versioningBox != nil { countVersion(of: run, &change) }
-        if !run.withdrawnActivities.isEmpty {
-            change.effects += run.withdrawnActivities.map { .activityWithdrawn(run.id.index, scheduledEventID: $0) }
-            run.withdrawnActivities = []
-        }
-        if run.hasOperations || !run.state.operations.isEmpty {
-            run.hasOperations = !run.state.operations.isEmpty
-            change.effects.append(.nexusChanged(run.id.index))
-        } else if !run.state.callbacks.isEmpty, !run.openCallbacks.isEmpty {
-            change.effects.append(.nexusChanged(run.id.index))
-        }
+        run.visitParts(Parts.DidChange(engine: self), &change)
         cache.didChange(run)
         changedIndex = change.index
         change.effects.append(.changed(run.id.index))
-        if !run.state.outbox.isEmpty, run.state.outboxMilliseconds <= change.now { change.senders.append(run.id.index) }
         noteDeadline(of: run)
     }
 
@@ -148,13 +130,6 @@ public final class ExecutionMachine {
             cache.unorderedRuns.compactMap { run in
                 run.knownDeadline.map { Deadline(milliseconds: $0, run: run.id.index) }
             })
-    }
-
-    private func noteOwner(of run: Execution) {
-        guard run.isFunction, run.activeOwner != run.knownOwner else { return }
-        if let former = run.knownOwner { owners.remove(run.id.index, of: former) }
-        run.knownOwner = run.activeOwner
-        if let owner = run.knownOwner { owners.insert(run.id.index, of: owner) }
     }
 
     private func didClose(_ run: Execution, _ change: inout Change) {
@@ -188,7 +163,7 @@ public final class ExecutionMachine {
         scope.runningCount += 1
     }
 
-    /// Of all runs, also those that are not in memory.
+    /// The number of all runs, also of those that are not in memory.
     public var runCount: Int { endedCounts.values.reduce(runningCount, +) }
 
     public func count(of status: WorkflowStatus) -> Int { status == .running ? runningCount : endedCounts[status] ?? 0 }
@@ -264,23 +239,6 @@ public final class ExecutionMachine {
         return run
     }
 
-    /// The run of the attempt that a worker reports about. A report that comes after the end of the run is refused, but still
-    /// tells whether the attempt needs its slot.
-    func activityRun(_ target: ActivityTarget, hasEnded: Bool, _ change: inout Change) throws(ExecutionRejection)
-        -> Execution
-    {
-        do throws(ExecutionRejection) {
-            if let token = target.token { return try task(token.run) }
-            let execution = Temporal.WorkflowExecution(workflowID: target.workflowID, runID: target.runID)
-            let run = try run(ofActivity: target.activityID, in: execution)
-            if !run.isRunning { noteLingering(target, hasEnded: hasEnded, &change) }
-            return run
-        } catch {
-            noteLingering(target, hasEnded: hasEnded, &change)
-            throw error
-        }
-    }
-
     /// Whether the other machine has the same state, apart from the runs: which of them it has in memory is its own matter.
     public func hasSameState(as other: ExecutionMachine) -> Bool {
         runningCount == other.runningCount && byteCount == other.byteCount && resetPieces == other.resetPieces
@@ -318,10 +276,24 @@ public final class ExecutionMachine {
     private func dropOldDeadlines() {
         while let next = deadlines.min, run(next.run)?.knownDeadline != next.milliseconds { deadlines.removeMin() }
     }
+
+    /// The run that the entry of the log begins.
+    func insert(_ state: ExecutionState, _ change: borrowing Change) -> Execution {
+        let run = Execution(id: RunID(group: group, index: change.index), state: state)
+        let timeout = run.request.workflowRunTimeout.milliseconds
+        run.state.expiresMilliseconds = shorter(
+            state.chainExpiresMilliseconds, timeout == 0 ? 0 : state.firstTaskMilliseconds + timeout)
+        if run.isFunction, rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
+        insert(run)
+        return run
+    }
+
+    /// How the server calls itself in histories, as workers know it.
+    static let identity = "history-service"
 }
 
 extension Temporal.WorkflowExecutionStatus {
-    /// As functions have it.
+    /// The status in the terms of Swift workflows.
     public var workflowStatus: WorkflowStatus {
         switch self {
         case .completed, .continuedAsNew: .completed

@@ -34,11 +34,13 @@ enum DerivedTables {
 
     private static func keys(of run: Execution) -> [String] {
         let namespace = run.state.namespace
-        let slots = run.slots.map { slot, isOfRuns in
+        let slots = run.slot.counted.map { slot, isOfRuns in
             let kind = slot.isAwaited ? 2 : isOfRuns ? 1 : 0
             return "slot_counts \(namespace) \(kind) \(slot.queue) \(slot.isAwaited ? "" : slot.key)"
         }
         return slots
-            + run.storedVersionUses.map { "version_counts \(namespace) \($0.version.text) \($0.isPinned ? 1 : 0)" }
+            + run.version.storedVersionUses.map {
+                "version_counts \(namespace) \($0.version.text) \($0.isPinned ? 1 : 0)"
+            }
     }
 }

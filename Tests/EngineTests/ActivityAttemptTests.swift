@@ -39,7 +39,7 @@ final class ActivityAttemptTests: XCTestCase {
             let token = try bench.takeActivity(of: run)
             bench.apply(.resetActivity(.init(request: .init(activityID: "a"))))
             bench.end(token, .failed, failure: .init(failureInfo: .applicationFailureInfo(.init(nonRetryable: true))))
-            XCTAssertEqual(run.activities.map(\.attempt), isRunning ? [1] : [])
+            XCTAssertEqual(run.activities.open.map(\.attempt), isRunning ? [1] : [])
         }
     }
 
@@ -51,7 +51,7 @@ final class ActivityAttemptTests: XCTestCase {
             let run = workflowID.isEmpty ? try bench.startStandalone() : bench.run
             func isPaused(after command: ExecutionCommand) -> Bool {
                 XCTAssertEqual(bench.apply(command), .done)
-                return run.activities.contains { $0.pause != nil }
+                return run.activities.open.contains { $0.pause != nil }
             }
             for number in 0...8 {
                 XCTAssertTrue(isPaused(after: pause("\(number)", in: workflowID)))
@@ -93,7 +93,7 @@ final class ActivityAttemptTests: XCTestCase {
             let run = try bench.startStandalone()
             let target = ActivityTarget(token: try bench.takeActivity(of: run))
             for name in ["first", "second"] { bench.apply(.heartbeat(.init(target: target, identity: name))) }
-            XCTAssertEqual(run.activities.map(\.identity), [identity])
+            XCTAssertEqual(run.activities.open.map(\.identity), [identity])
         }
     }
 
@@ -103,7 +103,7 @@ final class ActivityAttemptTests: XCTestCase {
         for (bench, isKept) in [(Bench(), true), (Bench(level: 7), false)] {
             bench.start()
             bench.complete(bench.take(), .activity(), .scheduleActivityTaskCommandAttributes(empty))
-            XCTAssertEqual(bench.run.activities.map { $0.options.priority != nil }, [false, isKept])
+            XCTAssertEqual(bench.run.activities.open.map { $0.options.priority != nil }, [false, isKept])
         }
     }
 }
@@ -119,7 +119,7 @@ extension Bench {
     }
 
     func takeActivity(of run: Execution, version: String = "") throws -> TaskToken {
-        let activity = try XCTUnwrap(run.activities.first(where: \.isWaiting))
+        let activity = try XCTUnwrap(run.activities.open.first(where: \.isWaiting))
         let start = ExecutionCommand.StartActivity(
             run: run.id.index, scheduledEventID: activity.scheduledEventID, attempt: activity.attempt, version: version)
         let result = apply(.startActivity(start))

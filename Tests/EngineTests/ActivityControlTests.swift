@@ -94,7 +94,7 @@ final class ActivityControlTests: XCTestCase {
                         workflowID: "w", activityID: "a", activityOptions: options,
                         updateMask: .init(paths: ["start_to_close_timeout", "retry_policy.initial_interval"])))))
         bench.pass(1_000)
-        XCTAssertEqual(bench.run.activityTaskAnswer(bench.takeActivity())?.startToCloseTimeout?.seconds, 99)
+        XCTAssertEqual(bench.run.activities.taskAnswer(bench.takeActivity())?.startToCloseTimeout?.seconds, 99)
     }
 
     func test_aPauseDoesNotRepeatAnActivityThatMayRunOnlyOnce() {

@@ -131,7 +131,7 @@ final class ActivityTests: XCTestCase {
         XCTAssertEqual(bench.run.wholeState.activities[0].attempt, 2)
         bench.pass(1_000)
         token = bench.takeActivity()
-        XCTAssertEqual(try XCTUnwrap(bench.run.activityTaskAnswer(token)).heartbeatDetails, [5])
+        XCTAssertEqual(try XCTUnwrap(bench.run.activities.taskAnswer(token)).heartbeatDetails, [5])
     }
 
     func test_cancellation() {

@@ -80,7 +80,7 @@ final class Bench {
     // MARK: - Workers
 
     func updateIDs(with task: TaskToken) -> [String] {
-        machine.run(task.run)?.workflowTaskAnswer(task, hasCache: false)?.messages.map(\.protocolInstanceID) ?? [
+        machine.run(task.run)?.workflowTask.answer(task, hasCache: false)?.messages.map(\.protocolInstanceID) ?? [
             "no task"
         ]
     }
@@ -238,7 +238,7 @@ extension ExecutionMachine {
         let runs = try rememberedRuns.map { try Execution(of: $0.wholeState, id: $0.id, history: $0.history.bytes) }
         var totals = StoredTotals()
         totals.runningCounts[0] = runs.count(where: \.isRunning)
-        totals.owners = runs.compactMap { run in run.activeOwner.map { (run.id.index, $0) } }
+        totals.owners = runs.compactMap { run in run.swift.activeOwner.map { (run.id.index, $0) } }
         copy.restore(totals, remembering: runs)
         copy.cache.isComplete = true
         return copy

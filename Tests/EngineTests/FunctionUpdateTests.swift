@@ -56,7 +56,7 @@ final class FunctionUpdateTests: XCTestCase {
     }
 
     private func outcome(_ id: String) -> String {
-        switch machine.run(run.index)?.stage(ofUpdate: id, machine.rules) {
+        switch machine.run(run.index)?.updates.stage(ofUpdate: id, machine.rules) {
         case .completed(let encoded):
             let outcome = UpdateOutcome(encoded)
             return outcome.failure + String(decoding: outcome.value?.data ?? [], as: UTF8.self)
@@ -133,7 +133,7 @@ final class FunctionUpdateTests: XCTestCase {
 
     func test_unwantedUpdatesDoNotKeepOutTheAwaitedOne() {
         wait(0, "address")
-        for number in 0..<Execution.openUpdateCountMax {
+        for number in 0..<UpdatePart.openUpdateCountMax {
             XCTAssertEqual(update("\(number)", "typo", "1"), .updating(1))
         }
         guard case .refused(.exhausted) = update("more", "typo", "1") else { return XCTFail("it is taken") }

@@ -44,7 +44,7 @@ extension Bench {
     }
 
     fileprivate var dueCancellations: [Bool] {
-        run.state.operations.compactMap { run.dueAttempt(of: $0)?.isCancellation }
+        run.state.operations.compactMap { run.operations.dueAttempt(of: $0)?.isCancellation }
     }
 }
 
@@ -70,9 +70,9 @@ final class NexusTests: XCTestCase {
         for one in [bench, unanswered] { one.cancelOperationAndEnd() }
         XCTAssertEqual(bench.dueCancellations, [])
         bench.answerOperation(.started)
-        for one in [bench, unanswered] { one.pass(Execution.lastStartMillisecondsMax) }
+        for one in [bench, unanswered] { one.pass(OperationPart.lastStartMillisecondsMax) }
         XCTAssertEqual(bench.dueCancellations, [true])
-        bench.pass(Execution.lastCancellationMillisecondsMax)
+        bench.pass(OperationPart.lastCancellationMillisecondsMax)
         XCTAssertFalse(bench.run.state.hasOpenCalls || unanswered.run.state.hasOpenCalls)
     }
 
@@ -83,7 +83,7 @@ final class NexusTests: XCTestCase {
 
     func testATokenEndsOnlyItsOwnOperationAlsoWhereAnotherHasItsLogIndex() {
         let (bench, lost) = (Bench.calling(), Bench.calling(now: 999_999))
-        let references = [bench, lost].map { $0.run.reference(to: $0.run.state.operations[0]) }
+        let references = [bench, lost].map { $0.run.operations.reference(to: $0.run.state.operations[0]) }
         XCTAssertNotEqual(references[0].requestID, references[1].requestID)
         let token = bench.machine.endpoints.token(for:)
         let (own, absurd) = (token(references[0]), token(.init(namespace: .max, run: LogIndex(UInt64.max))))
@@ -105,7 +105,7 @@ final class NexusTests: XCTestCase {
             let first = bench.run
             bench.pass(60_000)
             bench.complete(bench.take(), .done)
-            XCTAssertEqual([first.openCallbacks.count, bench.run.state.callbacks.count], counts)
+            XCTAssertEqual([first.callbacks.openIndexes.count, bench.run.state.callbacks.count], counts)
         }
     }
 
@@ -132,7 +132,7 @@ final class NexusTests: XCTestCase {
         bench.answerCallback(NexusOutcome(kind: .failed))
         XCTAssertTrue(resend(to: "http://127.0.0.1:2").isLost)
         XCTAssertFalse(resend(dismisses: true).isLost)
-        XCTAssertEqual(bench.run.openCallbacks, [])
+        XCTAssertEqual(bench.run.callbacks.openIndexes, [])
         XCTAssertEqual(resend(to: "http://127.0.0.1:1").dueAttempt?.number, 1)
         bench.answerCallback(NexusOutcome(kind: .completed))
         XCTAssertEqual(resend().state, .succeeded)

@@ -35,7 +35,7 @@ final class ProgressTests: XCTestCase {
     }
 
     func test_aFloodOfSignalsSpoilsOnlyThreeTasksInARow() {
-        for _ in 0..<Execution.spoiltTaskCountMax {
+        for _ in 0..<WorkflowTaskPart.spoiltTaskCountMax {
             let task = bench.take()
             for _ in 0...Execution.bufferedEventCountMax { XCTAssertEqual(bench.signal("s"), .done) }
             XCTAssertEqual(bench.complete(task), .refused(.notFound("Workflow task not found.")))
@@ -70,11 +70,11 @@ final class ProgressTests: XCTestCase {
         XCTAssertFalse(bench.events.contains("workflowExecutionSignaled"))
         bench.pass(4_000)
         bench.complete(bench.take(), .continued)
-        XCTAssertEqual(bench.run.state.signalRequestIDs.count, Execution.endedSignalCountMin)
+        XCTAssertEqual(bench.run.state.signalRequestIDs.count, SignalPart.endedSignalCountMin)
     }
 
     func test_inheritedSignalIDsDoNotCountAgainstTheNextRun() {
-        for number in 0..<Execution.signalCountMax { bench.signal("s", requestID: "\(number)") }
+        for number in 0..<SignalPart.signalCountMax { bench.signal("s", requestID: "\(number)") }
         guard case .refused(.invalid) = bench.signal("s", requestID: "next") else { return XCTFail("no limit") }
         bench.complete(bench.take(), .continued)
         XCTAssertEqual(bench.signal("s", requestID: "next"), .done)
@@ -191,7 +191,7 @@ final class ProgressTests: XCTestCase {
 
     func test_aQueryThatDoesNotFitIntoATaskIsLeftForTheNext() {
         let large = [UInt8](repeating: 1, count: 2 << 20)
-        let answer = bench.run.workflowTaskAnswer(
+        let answer = bench.run.workflowTask.answer(
             bench.take(), hasCache: false, queries: [("a", large), ("b", large), ("c", [1])])
         XCTAssertEqual(answer?.queries.keys.sorted(), ["a", "c"])
     }

@@ -87,7 +87,7 @@ final class RequestFieldTests: XCTestCase {
             .startChildWorkflowExecutionCommandAttributes(
                 .init(workflowID: "c", workflowType: .init(name: "t"), priority: own)))
         let merged = Temporal.Priority(priorityKey: 5, fairnessKey: "tenant").encoded()
-        XCTAssertEqual(bench.run.activityTaskAnswer(bench.takeActivity())?.priority, merged)
+        XCTAssertEqual(bench.run.activities.taskAnswer(bench.takeActivity())?.priority, merged)
         XCTAssertEqual(bench.run("c").request.priority, merged)
     }
 
@@ -107,7 +107,7 @@ final class RequestFieldTests: XCTestCase {
             bench.start()
             let (one, other) = ("caf\u{E9}", "cafe\u{301}")
             bench.complete(bench.take(), .activity(one), .activity(other), .timer(one, 1), .timer(other, 1))
-            XCTAssertEqual([bench.run.activities.count, bench.run.timers.count], [count, count])
+            XCTAssertEqual([bench.run.activities.open.count, bench.run.timers.open.count], [count, count])
         }
     }
 }

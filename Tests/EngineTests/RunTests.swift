@@ -11,7 +11,7 @@ final class RunTests: XCTestCase {
     func test_aRepetitionOfOneOfTheLastSignalsSucceedsAfterTheEnd() {
         let bench = Bench()
         bench.start()
-        for number in 0...Execution.endedSignalCountMin { bench.signal("s", requestID: "\(number)") }
+        for number in 0...SignalPart.endedSignalCountMin { bench.signal("s", requestID: "\(number)") }
         bench.now += 61_000
         bench.complete(bench.take(), .done)
         let events = bench.events

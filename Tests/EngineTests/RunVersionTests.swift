@@ -21,7 +21,7 @@ final class RunVersionTests: XCTestCase {
             .startWorkflowTask(
                 .init(
                     run: bench.run.id.index, scheduledEventID: task.scheduledEventID, attempt: task.attempt,
-                    version: bench.run.workflowVersion.text)))
+                    version: bench.run.version.ofNextTask.text)))
         return bench.run.token(of: try XCTUnwrap(bench.run.state.workflowTask))
     }
 
@@ -54,7 +54,7 @@ final class RunVersionTests: XCTestCase {
         bench.start()
         complete(try take(), as: .autoUpgrade, .activity("a"), .activity("b", eager: true))
         let token = try bench.takeActivity(of: bench.run, version: "shop.1")
-        XCTAssertEqual(bench.run.activities.map(\.version), ["shop.1", "shop.1"])
+        XCTAssertEqual(bench.run.activities.open.map(\.version), ["shop.1", "shop.1"])
         deploy("2")
         bench.end(token)
         complete(try take(), as: .autoUpgrade)
@@ -100,7 +100,7 @@ final class RunVersionTests: XCTestCase {
             XCTAssertEqual(needed, busy)
             XCTAssertEqual(bench.run.state.versioning?.deploymentName, "shop")
             complete(task, as: .pinned, .startChild("child"))
-            XCTAssertEqual(bench.run("child").workflowVersion.text, version)
+            XCTAssertEqual(bench.run("child").version.ofNextTask.text, version)
         }
     }
 

@@ -67,7 +67,7 @@ final class SlotTests: XCTestCase {
 
     func test_anAttemptKeepsItsSlotUntilItTimesOut() {
         let cases: [(start: Int64, beat: Int64, left: Int64)] = [
-            (10_000, 0, 9_000), (10_000, 2_000, 2_000), (600_000, 0, Execution.lingeringMillisecondsMax),
+            (10_000, 0, 9_000), (10_000, 2_000, 2_000), (600_000, 0, ActivityPart.lingeringMillisecondsMax),
         ]
         for (start, beat, left) in cases {
             bench = Bench()
@@ -161,7 +161,7 @@ final class SlotTests: XCTestCase {
         settle()
         bench.complete(bench.take("a"), .done)
         settle()
-        XCTAssertNotNil(bench.run.activeSlot)
+        XCTAssertNotNil(bench.run.slot.activeSlot)
     }
 
     func test_aSlotThatWasLentTwiceComesBackOnlyFromTheLastBorrower() {
@@ -177,7 +177,7 @@ final class SlotTests: XCTestCase {
         }
         settle()
         bench.complete(bench.take("b"), .done)
-        XCTAssertNotNil(bench.run.activeSlot, "the slot comes back with the end of the child")
+        XCTAssertNotNil(bench.run.slot.activeSlot, "the slot comes back with the end of the child")
     }
 
     func test_aResetThatAbandonsTheBorrowerNeedsASlotOfItsOwn() {

@@ -21,7 +21,8 @@ final class TaskExtensionTests: XCTestCase {
         task = try XCTUnwrap(extend(task, bench))
         XCTAssertEqual(bench.updateIDs(with: task), [])
         bench.complete(task, messages: [.acceptance("u")])
-        XCTAssertEqual(["u", "v"].map { bench.run.stage(ofUpdate: $0, bench.machine.rules) }, [.accepted, .unknown])
+        XCTAssertEqual(
+            ["u", "v"].map { bench.run.updates.stage(ofUpdate: $0, bench.machine.rules) }, [.accepted, .unknown])
     }
 
     func test_anotherWorkerGetsTheUpdatesOfAnExtendedTask() throws {

@@ -36,9 +36,9 @@ final class TaskOfferTests: XCTestCase {
             .completeWorkflowTask(.init(token: task, request: completion)), offers: [offer("a", forActivities: true)])
         let activity = try XCTUnwrap(handedOut["a"])
         XCTAssertTrue(bench.effects.contains(.activityQueued(1, scheduledEventID: 6)), "nobody has the other one")
-        XCTAssertNotNil(bench.run.activityTaskAnswer(activity))
+        XCTAssertNotNil(bench.run.activities.taskAnswer(activity))
         bench.apply(.endActivity(.init(target: ActivityTarget(token: activity))), offers: [offer("next")])
-        XCTAssertNotNil(bench.run.workflowTaskAnswer(try XCTUnwrap(handedOut["next"]), hasCache: false))
+        XCTAssertNotNil(bench.run.workflowTask.answer(try XCTUnwrap(handedOut["next"]), hasCache: false))
         XCTAssertEqual(bench.events.suffix(2), ["workflowTaskScheduled", "workflowTaskStarted"])
     }
 
@@ -72,7 +72,7 @@ final class TaskOfferTests: XCTestCase {
             var token: TaskToken?
             if case .started(_, _, _, let task) = result { token = task }
             for case .handedOut("first", let task) in bench.effects { token = task }
-            let answer = bench.run.workflowTaskAnswer(try XCTUnwrap(token), hasCache: false)
+            let answer = bench.run.workflowTask.answer(try XCTUnwrap(token), hasCache: false)
             XCTAssertEqual(answer?.messages.count, 1)
         }
     }

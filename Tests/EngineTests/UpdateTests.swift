@@ -21,9 +21,9 @@ final class UpdateTests: XCTestCase {
     func test_anUpdateThatIsAnswered() throws {
         XCTAssertEqual(bench.update("u"), .updating(1))
         XCTAssertEqual(bench.update("u"), .updating(1), "the same update")
-        XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .admitted)
+        XCTAssertEqual(bench.run.updates.stage(ofUpdate: "u", bench.machine.rules), .admitted)
         let token = bench.take(sticky: true)
-        let answer = try XCTUnwrap(bench.run.workflowTaskAnswer(token, hasCache: true))
+        let answer = try XCTUnwrap(bench.run.workflowTask.answer(token, hasCache: true))
         XCTAssertEqual(answer.messages.map(\.id), ["u/request"])
         XCTAssertEqual(answer.messages.first?.sequencingID, .eventID(5))
         XCTAssertEqual(answer.startedEventID, 6)
@@ -36,7 +36,7 @@ final class UpdateTests: XCTestCase {
                 "workflowExecutionUpdateAccepted", "workflowExecutionUpdateCompleted",
             ])
         XCTAssertEqual(
-            bench.run.stage(ofUpdate: "u", bench.machine.rules),
+            bench.run.updates.stage(ofUpdate: "u", bench.machine.rules),
             .completed(Temporal.Outcome(value: .success([7])).encoded()))
         bench.terminate()
         XCTAssertEqual(bench.update("u"), .updating(1), "its outcome stays")
@@ -50,7 +50,7 @@ final class UpdateTests: XCTestCase {
         XCTAssertEqual(result, .completed(next: nil, activities: [], resetEventID: 3))
         XCTAssertTrue(bench.effects.contains(.updateRejected(1, updateID: "u", failure: [9])))
         XCTAssertEqual(bench.events, before)
-        XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .unknown)
+        XCTAssertEqual(bench.run.updates.stage(ofUpdate: "u", bench.machine.rules), .unknown)
         bench.signal("s")
         XCTAssertEqual(bench.events.suffix(2), ["workflowExecutionSignaled", "workflowTaskScheduled"])
     }
@@ -70,17 +70,17 @@ final class UpdateTests: XCTestCase {
         bench.signal("s")
         XCTAssertEqual(bench.events.suffix(2), ["workflowExecutionSignaled", "workflowTaskScheduled"])
         let token = bench.take(sticky: true)
-        XCTAssertEqual(bench.run.workflowTaskAnswer(token, hasCache: true)?.messages.count, 1)
+        XCTAssertEqual(bench.run.workflowTask.answer(token, hasCache: true)?.messages.count, 1)
     }
 
     func test_anUpdateThatComesWhileTheTaskIsOut() {
         bench.signal("s")
         let token = bench.take(sticky: true)
         bench.update("u")
-        XCTAssertEqual(bench.run.workflowTaskAnswer(token, hasCache: true)?.messages, [])
+        XCTAssertEqual(bench.run.workflowTask.answer(token, hasCache: true)?.messages, [])
         bench.complete(token)
         let next = bench.take()
-        XCTAssertEqual(bench.run.workflowTaskAnswer(next, hasCache: false)?.messages.count, 1)
+        XCTAssertEqual(bench.run.workflowTask.answer(next, hasCache: false)?.messages.count, 1)
     }
 
     func test_aWorkerThatKnowsNoUpdates() {
@@ -97,14 +97,14 @@ final class UpdateTests: XCTestCase {
         bench.complete(bench.take(sticky: true), command(accepted), messages: [accepted])
         bench.update("admitted")
         bench.terminate()
-        guard case .completed(let bytes) = bench.run.stage(ofUpdate: "accepted", bench.machine.rules),
+        guard case .completed(let bytes) = bench.run.updates.stage(ofUpdate: "accepted", bench.machine.rules),
             case .failure? = (try? Temporal.Outcome(decoding: bytes))?.value
         else { return XCTFail("it has no outcome") }
-        XCTAssertEqual(bench.run.stage(ofUpdate: "admitted", bench.machine.rules), .unseen)
+        XCTAssertEqual(bench.run.updates.stage(ofUpdate: "admitted", bench.machine.rules), .unseen)
     }
 
     func test_limitsAndMistakes() {
-        for number in 0..<Execution.openUpdateCountMax { bench.update("\(number)") }
+        for number in 0..<UpdatePart.openUpdateCountMax { bench.update("\(number)") }
         guard case .refused(.exhausted) = bench.update("one more") else { return XCTFail("there is no limit") }
         let wrong: [[Temporal.Message]] = [
             [.acceptance("?")], [.response("0")], [.acceptance("0"), .acceptance("0")],
@@ -136,7 +136,7 @@ final class UpdateTests: XCTestCase {
         XCTAssertEqual(start("a", "1"), .started(1, runID: "r-1", isNew: true))
         XCTAssertEqual(start("a", "1"), .started(1, runID: "r-1", isNew: false))
         XCTAssertEqual(start("b", "2"), .started(1, runID: "r-1", isNew: false))
-        XCTAssertEqual(bench.run.workflowTaskAnswer(bench.take(), hasCache: false)?.messages.count, 2)
+        XCTAssertEqual(bench.run.workflowTask.answer(bench.take(), hasCache: false)?.messages.count, 2)
         bench.request.workflowIDConflictPolicy = .fail
         XCTAssertEqual(start("b", "3"), .started(1, runID: "r-1", isNew: false), "it is there, whatever the policy")
         guard case .refused(.alreadyStarted) = start("c", "3") else { return XCTFail("started twice") }
@@ -154,7 +154,7 @@ final class UpdateTests: XCTestCase {
                         request: .init(workflowExecution: .init(workflowID: "w"), workflowTaskFinishEventID: point))))
             XCTAssertEqual(bench.events.count { $0 == "workflowExecutionUpdateAdmitted" }, 1)
             let token = bench.take()
-            XCTAssertEqual(bench.run.workflowTaskAnswer(token, hasCache: false)?.messages, [])
+            XCTAssertEqual(bench.run.workflowTask.answer(token, hasCache: false)?.messages, [])
             bench.complete(token, messages: [.acceptance("u"), .response("u")])
             XCTAssertEqual(bench.events.last, "workflowExecutionUpdateCompleted")
         }
@@ -165,7 +165,7 @@ final class UpdateTests: XCTestCase {
         let token = bench.take()
         bench.update("u")
         bench.complete(token, .done)
-        XCTAssertEqual(bench.run.stage(ofUpdate: "u", bench.machine.rules), .unseen)
+        XCTAssertEqual(bench.run.updates.stage(ofUpdate: "u", bench.machine.rules), .unseen)
         XCTAssertEqual(bench.update("u"), .refused(.notFound("workflow execution already completed")))
     }
 

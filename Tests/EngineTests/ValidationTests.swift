@@ -36,7 +36,7 @@ final class ValidationTests: XCTestCase {
 
     func test_aCommandBeyondALimitNamesItsCause() {
         bench.start()
-        let signals = Array(repeating: Temporal.Command.Attributes.signal(to: "x"), count: Execution.outgoingCountMax)
+        let signals = Array(repeating: Temporal.Command.Attributes.signal(to: "x"), count: OutboxPart.outgoingCountMax)
         let cases: [([Temporal.Command.Attributes], Temporal.WorkflowTaskFailedCause?)] = [
             ([.timer("t", -1)], .badStartTimerAttributes),
             ([.activity(retry: .init(maximumAttempts: -1))], .badScheduleActivityAttributes),
@@ -51,7 +51,7 @@ final class ValidationTests: XCTestCase {
         let context = ApplyContext(group: .firstWorkflows, index: 2, timeMilliseconds: bench.now)
         let change = bench.machine.makeChange(context)
         for (commands, cause) in cases {
-            XCTAssertEqual(bench.run.problem(in: commands.map { .init(attributes: $0) }, change)?.cause, cause)
+            XCTAssertEqual(bench.run.commands.problem(in: commands.map { .init(attributes: $0) }, change)?.cause, cause)
         }
     }
 
@@ -75,7 +75,7 @@ final class ValidationTests: XCTestCase {
                             request: .init(meta: .init(updateID: $0), input: input))))) == .updating(1)
         }
         XCTAssertEqual(admitted, [true, true, false])
-        let answer = try XCTUnwrap(bench.run.workflowTaskAnswer(bench.take(), hasCache: false))
+        let answer = try XCTUnwrap(bench.run.workflowTask.answer(bench.take(), hasCache: false))
         XCTAssertLessThan(answer.encoded().count, 4 << 20)
     }
 

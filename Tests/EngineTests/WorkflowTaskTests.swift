@@ -120,7 +120,7 @@ final class WorkflowTaskTests: XCTestCase {
         guard case .completed(let next?, _, _) = bench.complete(token, cached: true) else {
             return XCTFail("no next task")
         }
-        let answer = try XCTUnwrap(bench.run.workflowTaskAnswer(next, hasCache: true))
+        let answer = try XCTUnwrap(bench.run.workflowTask.answer(next, hasCache: true))
         XCTAssertEqual(answer.previousStartedEventID, 3)
         XCTAssertEqual(answer.startedEventID, bench.run.visibleEventCount)
         let log = try XCTUnwrap(EventLog(answer.history))

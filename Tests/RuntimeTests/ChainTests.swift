@@ -100,7 +100,7 @@ final class ChainTests: XCTestCase {
                         ownerIncarnation: 1, options: options)))
         }
         cluster.run()
-        XCTAssertNotNil(try newest(cluster).previousRunID)
+        XCTAssertNotNil(try newest(cluster).swift.previousRunID)
         for id in ["s", "child of s", "w"] {
             XCTAssertEqual(
                 try Temporal.Priority(decoding: newest(cluster, id).request.priority),

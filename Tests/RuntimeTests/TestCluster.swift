@@ -242,7 +242,7 @@ extension ExecutionMachine {
         let runs = try rememberedRuns.map { try Execution(of: $0.wholeState, id: $0.id, history: $0.history.bytes) }
         var totals = StoredTotals()
         totals.runningCounts[0] = runs.count(where: \.isRunning)
-        totals.owners = runs.compactMap { run in run.activeOwner.map { (run.id.index, $0) } }
+        totals.owners = runs.compactMap { run in run.swift.activeOwner.map { (run.id.index, $0) } }
         copy.restore(totals, remembering: runs)
         copy.cache.isComplete = true
         try copy.restore(storedSettings: try XCTUnwrap(storedSettings), requests: [])

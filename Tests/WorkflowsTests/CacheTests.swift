@@ -22,10 +22,10 @@ final class CacheTests: XCTestCase {
             (effects, tasks) = (group.machine.effects.take(), [])
             for case .handedOut(_, let token) in effects {
                 let run = group.engine.run(token.run)
-                tasks.append(run?.activityTaskAnswer(token)?.encoded())
+                tasks.append(run?.activities.taskAnswer(token)?.encoded())
                 // The first page ends before an event that is not in memory.
                 for hasCache in [false, true] {
-                    tasks.append(run?.workflowTaskAnswer(token, hasCache: hasCache)?.taskToken)
+                    tasks.append(run?.workflowTask.answer(token, hasCache: hasCache)?.taskToken)
                 }
             }
         }
@@ -112,8 +112,8 @@ final class CacheTests: XCTestCase {
         let sums: [(String, Int)] = [
             ("count(*) FROM run_tasks", present.filter(\.isRunning).reduce(0) { $0 + $1.taskRows.count }),
             ("count(due_ms) FROM run_states", present.count { $0.wakeMilliseconds != nil }),
-            ("count(owner) FROM run_states", present.count { $0.activeOwner != nil }),
-            ("sum(count) FROM slot_counts", present.reduce(0) { $0 + $1.slots.count }),
+            ("count(owner) FROM run_states", present.count { $0.swift.activeOwner != nil }),
+            ("sum(count) FROM slot_counts", present.reduce(0) { $0 + $1.slot.counted.count }),
             ("count(*) FROM run_states", present.count),
             ("count(DISTINCT run) FROM run_events", present.count),
             ("sum(count) FROM run_counts", present.count),

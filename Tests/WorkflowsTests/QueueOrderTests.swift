@@ -242,7 +242,7 @@ final class QueueOrderTests: XCTestCase {
         for number in 0..<9 { bench.start("w\(number)") }
         let tasks = bench.tasks()
         XCTAssertEqual(tasks.map(\.workflowExecution?.workflowID), ["early", "w0"])
-        XCTAssertEqual(bench.group.newest("w1")?.awaitedLimit, "the limit of t")
+        XCTAssertEqual(bench.group.newest("w1")?.slot.awaitedLimit, "the limit of t")
         try bench.restart()
         try bench.complete(
             tasks[1], [.continueAsNewWorkflowExecutionCommandAttributes(.init(backoffStartInterval: .init(nanos: 1)))])
@@ -281,7 +281,7 @@ final class QueueOrderTests: XCTestCase {
         let values = [#""é""#, #""\u00e9""#, "7", "7.0", #""\#(long)1""#, #""\#(long)2""#, #""\u0000""#, #""\u0000""#]
         for (place, value) in values.enumerated() { bench.start("w\(place)", customer: value) }
         XCTAssertEqual(bench.ids().sorted(), ["w0", "w2", "w4", "w5", "w6"])
-        XCTAssertEqual(bench.group.newest("w1")?.awaitedLimit, "the limit of t for Customer = é")
+        XCTAssertEqual(bench.group.newest("w1")?.slot.awaitedLimit, "the limit of t for Customer = é")
         try bench.restart()
         for id in ["w2", "w6"] { bench.terminate(id) }
         XCTAssertEqual(bench.ids(), ["w3", "w7"])
@@ -294,7 +294,7 @@ final class QueueOrderTests: XCTestCase {
         let child = Temporal.StartChildWorkflowExecutionCommandAttributes(
             workflowID: "child", workflowType: .init(name: "t"), parentClosePolicy: .abandon)
         try bench.complete(try XCTUnwrap(bench.tasks(1).first), [.startChildWorkflowExecutionCommandAttributes(child)])
-        XCTAssertEqual(bench.group.newest("child")?.awaitedLimit, "its ancestor's limit of t")
+        XCTAssertEqual(bench.group.newest("child")?.slot.awaitedLimit, "its ancestor's limit of t")
         bench.terminate("parent")
         XCTAssertEqual(bench.ids(), ["child"])
         let request = Temporal.ResetWorkflowExecutionRequest(

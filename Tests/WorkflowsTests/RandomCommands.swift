@@ -124,7 +124,7 @@ final class RandomCommands {
         case 9:
             var options = Temporal.UpdateActivityExecutionOptionsRequest()
             (options.workflowID, options.activityID) = (
-                run.request.workflowID, one(of: Array(run.activities))?.attributes.activityID ?? ""
+                run.request.workflowID, one(of: Array(run.activities.open))?.attributes.activityID ?? ""
             )
             options.restoreOriginal = true
             return .activityOptions(.init(request: options))
@@ -180,7 +180,7 @@ final class RandomCommands {
     private func work(on run: Execution) -> ExecutionCommand {
         let index = run.id.index
         if run.waitsForLimit { return .admit(.init(run: index)) }
-        if run.state.workflowTask == nil || draw(3) == 0, let activity = one(of: Array(run.activities)) {
+        if run.state.workflowTask == nil || draw(3) == 0, let activity = one(of: Array(run.activities.open)) {
             guard activity.startedIndex > 0 else {
                 return .startActivity(
                     .init(run: index, scheduledEventID: activity.scheduledEventID, attempt: activity.attempt))

@@ -7,7 +7,7 @@ extension ExecutionCommand.StartActivity: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
-            try run.startActivity(self, &change)
+            try run.activities.handOut(self, &change)
         }
     }
 }
@@ -19,7 +19,7 @@ extension ExecutionCommand.ReturnActivity: EngineCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         if engine.noteLingering(ActivityTarget(token: token), hasEnded: true, &change) { return .done }
         return try engine.update(engine.task(token.run), &change) { run, change throws(ExecutionRejection) in
-            try run.returnActivity(token, &change)
+            try run.activities.takeBack(token, &change)
         }
     }
 }
@@ -32,7 +32,7 @@ extension ExecutionCommand.EndActivity: EngineCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.activityRun(target, hasEnded: true, &change)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
-            try run.endActivity(self, &change)
+            try run.activities.finish(self, &change)
         }
     }
 }
@@ -44,7 +44,7 @@ extension ExecutionCommand.Heartbeat: EngineCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.activityRun(target, hasEnded: false, &change)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
-            try run.heartbeat(self, &change)
+            try run.activities.heartbeat(self, &change)
         }
     }
 }

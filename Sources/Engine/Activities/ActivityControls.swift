@@ -1,6 +1,6 @@
 import RaftoralTemporalMessages
 
-/// What operators do to an activity that is open: pause it, begin it anew, change its times.
+/// An operator's command for an open activity.
 enum ActivityControl {
     case pause(Temporal.PauseActivityExecutionRequest)
     case unpause(ExecutionCommand.UnpauseActivity)
@@ -24,16 +24,17 @@ extension ExecutionMachine {
         let (execution, activityID, _) = control.names
         return try update(run(ofActivity: activityID, in: execution), &change) {
             run, change throws(ExecutionRejection) in
-            if let answer = run.answer(toRepeated: control, change.rules) { return answer }
+            if let answer = run.activities.answer(toRepeated: control, change.rules) { return answer }
             let result =
-                run.kind == .activity ? try run.controlStandalone(control, &change) : try run.apply(control, &change)
-            run.remember(control, change.rules)
+                run.kind == .activity
+                ? try run.asActivity.apply(control, &change) : try run.activities.apply(control, &change)
+            run.activities.remember(control, change.rules)
             return result
         }
     }
 }
 
-extension Execution {
+extension ActivityPart {
     func apply(_ control: ActivityControl, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         switch control {
         case .pause(let request): try pause(request, &change)
@@ -43,8 +44,8 @@ extension Execution {
         }
     }
 
-    private func place(ofActivity activityID: String, _ rules: Rules) throws(ExecutionRejection) -> Int {
-        guard let place = activities.place(of: activityID, rules) else {
+    private func activityIndex(of activityID: String, _ rules: Rules) throws(ExecutionRejection) -> Int {
+        guard let place = run.activityMemory.open.place(of: activityID, rules) else {
             throw .notFound("the workflow has no open activity '\(activityID)'")
         }
         return place
@@ -54,15 +55,15 @@ extension Execution {
     func pause(
         _ request: Temporal.PauseActivityExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: request.activityID, change.rules)
-        guard activities[place].pause == nil else { return .done }
-        withdraw(activities[place])
+        let place = try activityIndex(of: request.activityID, change.rules)
+        guard self[place].pause == nil else { return .done }
+        withdraw(self[place])
         let pause = ActivityPause(
             milliseconds: change.now, identity: request.identity, reason: request.reason,
-            keepsDeadline: kind == .activity)
-        activities.modify(place) {
+            keepsDeadline: run.kind == .activity)
+        modify(place) {
             $0.pause = pause
-            if $0.startedIndex == 0 { $0.isQueued = false }
+            if !$0.isStarted { $0.isQueued = false }
         }
         return .done
     }
@@ -70,9 +71,9 @@ extension Execution {
     func unpause(
         _ unpause: ExecutionCommand.UnpauseActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: unpause.request.activityID, change.rules)
-        guard activities[place].pause != nil else { return .done }
-        activities.modify(place) {
+        let place = try activityIndex(of: unpause.request.activityID, change.rules)
+        guard self[place].pause != nil else { return .done }
+        modify(place) {
             $0.pause = nil
             if unpause.resetsAttempts { $0.attempt = 1 }
             if unpause.resetsHeartbeat { $0.heartbeatDetails = [] }
@@ -81,16 +82,16 @@ extension Execution {
         return .done
     }
 
-    /// Has the activity begin with its first attempt again.
+    /// Restarts the activity at its first attempt.
     func reset(
         _ request: Temporal.ResetActivityExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: request.activityID, change.rules)
+        let place = try activityIndex(of: request.activityID, change.rules)
         if request.restoreOriginalOptions { restoreOptions(place) }
-        activities.modify(place) {
+        modify(place) {
             if request.resetHeartbeat { $0.heartbeatDetails = [] }
             if !request.keepPaused { $0.pause = nil }
-            if $0.startedIndex > 0 {
+            if $0.isStarted {
                 $0.isReset = true
                 $0.clearsHeartbeat = request.resetHeartbeat
             } else {
@@ -101,25 +102,25 @@ extension Execution {
         return .done
     }
 
-    /// Has the attempt that waits begin now or at a random time within `jitter`, unless one is under way or the activity is paused.
+    /// Queues the next attempt now or at a random time within `jitter`, unless one is under way or the activity is paused.
     private func beginAttempt(_ place: Int, within jitter: Temporal.Duration?, _ change: inout Change) {
-        guard activities[place].startedIndex == 0, activities[place].pause == nil else { return }
+        guard !self[place].isStarted, self[place].pause == nil else { return }
         var delay: Int64 = 0
         if change.rules.obeysAllFields, jitter.milliseconds > 0 {
             delay = 1 + Int64(StableHash(seed: change.entropy).mixed % UInt64(jitter.milliseconds))
-            withdraw(activities[place])
+            withdraw(self[place])
         }
         // No operator's command brings an activity forward whose start is delayed.
-        if kind == .activity, state.executionMilliseconds > change.now {
-            delay += state.executionMilliseconds - change.now
+        if run.kind == .activity, run.state.executionMilliseconds > change.now {
+            delay += run.state.executionMilliseconds - change.now
         }
-        activities.modify(place) { [now = change.now] in
+        modify(place) { [now = change.now] in
             $0.attemptMilliseconds = now + delay
             $0.isQueued = delay == 0
         }
-        // Its time may have run out during a pause.
-        if advance(activityAt: place, &change) || delay > 0 { return }
-        change.effects.append(.activityQueued(id.index, scheduledEventID: activities[place].scheduledEventID))
+        // The activity may have timed out during a pause.
+        if advance(at: place, &change) || delay > 0 { return }
+        change.effects.append(.activityQueued(run.id.index, scheduledEventID: self[place].scheduledEventID))
     }
 
     // MARK: - Options
@@ -127,11 +128,11 @@ extension Execution {
     func changeOptions(
         _ request: Temporal.UpdateActivityExecutionOptionsRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try place(ofActivity: request.activityID, change.rules)
-        let before = activities[place].backoff
+        let place = try activityIndex(of: request.activityID, change.rules)
+        let before = self[place].backoff
         if request.restoreOriginal { restoreOptions(place) }
         let asked = request.activityOptions ?? Temporal.ActivityOptions()
-        var attributes = activities[place].attributes
+        var attributes = self[place].attributes
         for path in request.updateMask?.paths ?? [] {
             guard
                 attributes.take(path, from: asked)
@@ -147,55 +148,82 @@ extension Execution {
         if change.rules.takesAllOptionPaths, let reason = Validation.priority(asked.priority ?? []) {
             throw .invalid(reason)
         }
-        attributes.fillTimeouts(runTimeout: timeoutOfActivities(change.rules))
+        attributes.fillTimeouts(runTimeout: timeoutMax(change.rules))
         attributes.retryPolicy = attributes.retryPolicy?.filled
         if !change.rules.fillsAllFields, attributes.priority == [] { attributes.priority = nil }
-        let addedByteCount = attributes.optionByteCount - Int(activities[place].optionByteCount)
-        guard hasRoom(for: addedByteCount, change) else {
-            throw .invalid("the open activities of the workflow would take more than \(Self.openByteCountMax) bytes")
+        let addedByteCount = attributes.optionByteCount - Int(self[place].optionByteCount)
+        guard run.hasRoom(for: addedByteCount, change) else {
+            throw .invalid(
+                "the open activities of the workflow would take more than \(Execution.openByteCountMax) bytes")
         }
-        activities.modify(place) { [isCounted = change.rules.boundsState] in
+        modify(place) { [isCounted = change.rules.boundsState] in
             $0.attributes = attributes
             if isCounted { $0.optionByteCount = Int64(attributes.optionByteCount) }
         }
-        let activity = activities[place]
+        let activity = self[place]
         if !activity.isQueued, activity.attempt > 1, activity.backoff != before {
             let due = activity.endedMilliseconds + activity.backoff
-            activities.modify(place) { [now = change.now] in $0.attemptMilliseconds = max(due, now) }
+            modify(place) { [now = change.now] in $0.attemptMilliseconds = max(due, now) }
         }
-        // It may belong to another task queue now.
-        if activities[place].isQueued, activities[place].startedIndex == 0 {
+        // The attempt may belong to another task queue now.
+        if self[place].isQueued, !self[place].isStarted {
             change.effects.append(
-                .activityQueued(id.index, scheduledEventID: activities[place].scheduledEventID))
+                .activityQueued(run.id.index, scheduledEventID: self[place].scheduledEventID))
         }
-        return .options(answeredOptions(of: activities[place], change.rules))
+        return .options(answeredOptions(of: self[place], change.rules))
     }
 
     func answeredOptions(of activity: PendingActivity, _ rules: Rules) -> Temporal.ActivityOptions {
         var options = activity.options
         options.taskQueue?.kind = .normal
-        if kind == .activity {
-            options.startDelay = .init(limit: state.executionMilliseconds - state.startedMilliseconds)
+        if run.kind == .activity {
+            options.startDelay = .init(limit: run.state.executionMilliseconds - run.state.startedMilliseconds)
         }
         // Only the command of a workflow tells an empty priority from none.
-        if options.priority == nil, kind == .activity || !rules.fillsAllFields { options.priority = [] }
+        if options.priority == nil, run.kind == .activity || !rules.fillsAllFields { options.priority = [] }
         return options
     }
 
     private func restoreOptions(_ place: Int) {
         guard
             case .activityTaskScheduledEventAttributes(let scheduled)? =
-                history.event(activities[place].scheduledEventID)?.attributes
+                run.history.event(self[place].scheduledEventID)?.attributes
         else { return }
         var original = scheduled.command
         // The event does not tell an empty priority from none.
-        if original.priority == nil, activities[place].attributes.priority == [] { original.priority = [] }
-        activities.modify(place) { $0.attributes = original }
+        if original.priority == nil, self[place].attributes.priority == [] { original.priority = [] }
+        modify(place) { $0.attributes = original }
+    }
+
+    // MARK: - A paused run
+
+    func hold() {
+        for eventID in run.activityMemory.open.map(\.scheduledEventID) {
+            guard let place = run.activityMemory.open.place(ofEvent: eventID) else { continue }
+            withdraw(self[place])
+            modify(place) { $0.isHeld = true }
+        }
+    }
+
+    func release(_ change: inout Change) {
+        for eventID in run.activityMemory.open.map(\.scheduledEventID) { release(activity: eventID, &change) }
+    }
+
+    /// The pause does not count for the schedule-to-start timeout. It does for schedule-to-close, which may have run out.
+    private func release(activity eventID: Int64, _ change: inout Change) {
+        guard let place = run.activityMemory.open.place(ofEvent: eventID) else { return }
+        modify(place) { [now = change.now] in
+            $0.isHeld = false
+            if !$0.isStarted { $0.attemptMilliseconds = max($0.attemptMilliseconds, now) }
+        }
+        if !advance(at: place, &change), self[place].isWaiting {
+            change.effects.append(.activityQueued(run.id.index, scheduledEventID: eventID))
+        }
     }
 }
 
 extension PendingActivity {
-    /// Before its attempt, by its policy. A failure may have asked for another wait.
+    /// The wait before the current attempt, by the retry policy. A failure may have asked for another wait.
     fileprivate var backoff: Int64 { attributes.retryPolicy?.delay(after: attempt - 1) ?? 0 }
 
     public var options: Temporal.ActivityOptions {
@@ -208,7 +236,7 @@ extension PendingActivity {
 }
 
 extension Temporal.ActivityTaskScheduledEventAttributes {
-    /// What was asked for, without the input and the header.
+    /// The command that scheduled the activity, without the input and the header.
     var command: Temporal.ScheduleActivityTaskCommandAttributes {
         Temporal.ScheduleActivityTaskCommandAttributes(
             activityID: activityID, activityType: activityType, taskQueue: taskQueue,

@@ -1,42 +1,11 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// An activity without a workflow is a run with one activity and no workflow task. Its history has the event that schedules the
+// A standalone activity is a run with one activity and no workflow task. Its history has the event that schedules the
 // activity, and at its end one with the outcome. No caller reads these events.
 extension ExecutionMachine {
-    func apply(
-        _ start: ExecutionCommand.StartStandaloneActivity, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        let request = start.request
-        if scope.record.isDeprecated { throw .namespaceDeprecated(scope.name) }
-        if let reason = request.searchAttributes?.problem(searchAttributes) { throw .invalid(reason) }
-        if let reason = request.searchAttributes?.nameProblem(rules) { throw .invalid(reason) }
-        if let last = lookUp(.activity, id: request.activityID), try stands(last, for: request, &change) {
-            return .started(last.id.index, runID: last.state.runID, isNew: false)
-        }
-        try requireCapacity(change)
-        var attributes = request.searchAttributes
-        attributes?.clean(searchAttributes, rules)
-        let delay = request.startDelay.milliseconds
-        var state = ExecutionState(
-            runID: start.runID,
-            request: .init(
-                workflowID: request.activityID, workflowType: .init(name: request.activityType?.name ?? ""),
-                taskQueue: .init(name: request.taskQueue?.name ?? ""), requestID: request.requestID,
-                searchAttributes: attributes),
-            status: .running, startedMilliseconds: change.now, executionMilliseconds: change.now + delay)
-        state.standalone = .activity(
-            StandaloneActivity(firstDelayMilliseconds: delay, nexusContext: request.propagatedNexusSerializationContext)
-        )
-        return update(insert(state, change), &change) { run, change in
-            run.schedule(request, &change)
-            run.register(request.completionCallbacks, requestID: request.requestID, isAttached: false, change)
-            return .started(run.id.index, runID: start.runID, isNew: true)
-        }
-    }
-
     /// Whether the start gets the last run of its id instead of a new one.
-    private func stands(
+    fileprivate func reusesRun(
         _ last: Execution, for request: Temporal.StartActivityExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> Bool {
         let requestID = change.injectedBugs.forgetsActivityStarts && !last.isRunning ? "" : request.requestID
@@ -49,15 +18,14 @@ extension ExecutionMachine {
         }
         guard let options = request.onConflictOptions else { return true }
         try update(last, &change) { run, change throws(ExecutionRejection) in
-            try run.attach(request, options, change)
-            return .done
+            try run.asActivity.attach(request, options, change)
         }
         return true
     }
 }
 
-extension Execution {
-    /// Links that later starts attach to an activity without a workflow.
+extension StandaloneActivityRun {
+    /// Links that later starts attach to a standalone activity.
     static let attachedLinkCountMax = 200
 
     fileprivate func schedule(_ asked: Temporal.StartActivityExecutionRequest, _ change: inout Change) {
@@ -69,16 +37,16 @@ extension Execution {
             header: asked.header, input: asked.input, scheduleToCloseTimeout: activity.scheduleToCloseTimeout,
             scheduleToStartTimeout: activity.scheduleToStartTimeout, startToCloseTimeout: activity.startToCloseTimeout,
             heartbeatTimeout: activity.heartbeatTimeout, retryPolicy: activity.retryPolicy, priority: asked.priority)
-        let eventID = append(
+        let eventID = run.append(
             .activityTaskScheduledEventAttributes(event), change, userMetadata: asked.userMetadata, links: asked.links)
         // The timeouts count from the end of the start delay.
-        let due = state.executionMilliseconds
-        activities.append(
+        let due = run.state.executionMilliseconds
+        run.activityMemory.open.append(
             PendingActivity(
                 scheduledEventID: eventID, attributes: activity, attempt: 1, scheduledMilliseconds: due,
                 attemptMilliseconds: due, isQueued: due == change.now, optionByteCount: Int64(activity.optionByteCount))
         )
-        if due == change.now { change.effects.append(.activityQueued(id.index, scheduledEventID: eventID)) }
+        if due == change.now { change.effects.append(.activityQueued(run.id.index, scheduledEventID: eventID)) }
     }
 
     fileprivate func attach(
@@ -86,19 +54,19 @@ extension Execution {
         _ change: borrowing Change
     ) throws(ExecutionRejection) {
         let callbacks = options.attachCompletionCallbacks ? start.completionCallbacks : []
-        try requireRoom(for: callbacks)
-        let known = standaloneActivity.attachedLinks
+        try run.callbacks.requireRoom(for: callbacks)
+        let known = run.standaloneActivity.attachedLinks
         let links = options.attachLinks ? start.links.filter { !known.contains($0) } : []
         guard known.count + links.count <= Self.attachedLinkCountMax,
-            !options.attachRequestID || state.attachedRequests.count < Self.attachedRequestCountMax
+            !options.attachRequestID || run.state.attachedRequests.count < Execution.attachedRequestCountMax
         else {
             throw .precondition(
-                "activity '\(start.activityID)' may have \(Self.attachedRequestCountMax) attached request ids and "
+                "activity '\(start.activityID)' may have \(Execution.attachedRequestCountMax) attached request ids and "
                     + "\(Self.attachedLinkCountMax) attached links: start without on_conflict_options")
         }
-        if options.attachRequestID { state.attachedRequests.append(AttachedRequest(requestID: start.requestID)) }
-        standaloneActivity.attachedLinks += links
-        register(callbacks, requestID: start.requestID, isAttached: true, change)
+        if options.attachRequestID { run.state.attachedRequests.append(AttachedRequest(requestID: start.requestID)) }
+        run.standaloneActivity.attachedLinks += links
+        run.callbacks.register(callbacks, requestID: start.requestID, isAttached: true, change)
     }
 }
 
@@ -136,5 +104,44 @@ extension Validation {
         return priority(start.priority) ?? payload(start.input.count) ?? callbacks(
             start.completionCallbacks, start.onConflictOptions)
             ?? event(start.input.count + start.header.count + start.userMetadata.count)
+    }
+}
+
+extension ExecutionCommand.StartStandaloneActivity: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { .standalone(.activity, id: request.activityID, runID: "") }
+    var expectedTasks: ExpectedTasks {
+        guard request.startDelay.milliseconds == 0 else { return .none }
+        return .firstTask(.activity, id: request.activityID, queue: request.taskQueue?.name ?? "")
+    }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if engine.scope.record.isDeprecated { throw .namespaceDeprecated(engine.scope.name) }
+        if let reason = request.searchAttributes?.problem(engine.searchAttributes) { throw .invalid(reason) }
+        if let reason = request.searchAttributes?.nameProblem(engine.rules) { throw .invalid(reason) }
+        if let last = engine.lookUp(.activity, id: request.activityID),
+            try engine.reusesRun(last, for: request, &change)
+        {
+            return .started(last.id.index, runID: last.state.runID, isNew: false)
+        }
+        try engine.requireCapacity(change)
+        var attributes = request.searchAttributes
+        attributes?.clean(engine.searchAttributes, engine.rules)
+        let delay = request.startDelay.milliseconds
+        var state = ExecutionState(
+            runID: self.runID,
+            request: .init(
+                workflowID: request.activityID, workflowType: .init(name: request.activityType?.name ?? ""),
+                taskQueue: .init(name: request.taskQueue?.name ?? ""), requestID: request.requestID,
+                searchAttributes: attributes),
+            status: .running, startedMilliseconds: change.now, executionMilliseconds: change.now + delay)
+        state.standalone = .activity(
+            StandaloneActivity(firstDelayMilliseconds: delay, nexusContext: request.propagatedNexusSerializationContext)
+        )
+        return engine.update(engine.insert(state, change), &change) { run, change in
+            run.asActivity.schedule(request, &change)
+            run.callbacks.register(request.completionCallbacks, requestID: request.requestID, isAttached: false, change)
+            return .started(run.id.index, runID: self.runID, isNew: true)
+        }
     }
 }

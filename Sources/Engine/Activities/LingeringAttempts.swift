@@ -3,7 +3,7 @@ import RaftoralTemporalMessages
 
 // A worker does not know that the run of its activity has ended. So the attempt keeps its slot until it reports its end or times out.
 // Its version stays draining as long.
-extension Execution {
+extension ActivityPart {
     /// How long an attempt without a heartbeat timeout keeps its slot after a heartbeat has told it that its run has ended. SDKs
     /// do not report the end of such an attempt, and send a heartbeat at least this often while it continues.
     static let lingeringMillisecondsMax: Int64 = 60_000
@@ -13,14 +13,14 @@ extension Execution {
         _ activity: PendingActivity, at status: Temporal.WorkflowExecutionStatus, _ change: borrowing Change
     ) -> Bool {
         // All other ends of a standalone activity are those of its attempt.
-        guard change.rules.keepsLingeringAttempts, kind == .workflow || status == .terminated,
-            isLimited(activity.slot) || activity.startedIndex > 0 && !activity.version.isEmpty,
+        guard change.rules.keepsLingeringAttempts, run.kind == .workflow || status == .terminated,
+            isLimited(activity.slot) || activity.isStarted && !activity.version.isEmpty,
             let due = activity.nextDeadline?.milliseconds, due > change.now
         else { return false }
         let expires = activity.startedMilliseconds + activity.attributes.startToCloseTimeout.milliseconds
-        state.lingeringAttempts.append(
+        run.state.lingeringAttempts.append(
             LingeringAttempt(
-                token: token(of: activity), activityID: activity.attributes.activityID, slot: activity.slot,
+                token: run.token(of: activity), activityID: activity.attributes.activityID, slot: activity.slot,
                 dueMilliseconds: due,
                 expiresMilliseconds: shorter(expires, activity.closeDeadlineMilliseconds),
                 heartbeatTimeoutMilliseconds: activity.attributes.heartbeatTimeout.milliseconds))
@@ -28,22 +28,26 @@ extension Execution {
     }
 
     private func isLimited(_ slot: Slot?) -> Bool {
-        slot.flatMap { space?.settings(.activity, $0.queue) }?.isLimited == true
+        slot.flatMap { run.space?.settings(.activity, $0.queue) }?.isLimited == true
     }
 
     /// A deleted run stays as long as its attempts linger. Only a limit is worth that for a silent one.
     func shortenLingering(_ change: borrowing Change) {
         let latest = change.now + Self.lingeringMillisecondsMax
-        for (place, attempt) in state.lingeringAttempts.enumerated() where !isLimited(attempt.slot) {
-            state.lingeringAttempts[place].dueMilliseconds = min(attempt.dueMilliseconds, latest)
+        for (place, attempt) in run.state.lingeringAttempts.enumerated() where !isLimited(attempt.slot) {
+            run.state.lingeringAttempts[place].dueMilliseconds = min(attempt.dueMilliseconds, latest)
         }
     }
 
-    var lingeringDeadlineMilliseconds: Int64? { state.lingeringAttempts.lazy.map(\.dueMilliseconds).min() }
+    var backgroundDeadline: Int64? {
+        run.state.lingeringAttempts.isEmpty ? nil : run.state.lingeringAttempts.map(\.dueMilliseconds).min()
+    }
+
+    func advanceBackground(to now: Int64) { if !run.isRunning { endLingering { $0.dueMilliseconds <= now } } }
 
     func endLingering(where isOver: (LingeringAttempt) -> Bool) {
-        freedSlots += state.lingeringAttempts.filter(isOver).compactMap(\.slot)
-        state.lingeringAttempts.removeAll(where: isOver)
+        for attempt in run.state.lingeringAttempts where isOver(attempt) { run.slot.free(attempt.slot) }
+        run.state.lingeringAttempts.removeAll(where: isOver)
     }
 }
 
@@ -61,10 +65,31 @@ extension ExecutionMachine {
             let attempt = run.state.lingeringAttempts[place]
             let timeout = attempt.heartbeatTimeoutMilliseconds
             run.state.lingeringAttempts[place].dueMilliseconds = min(
-                attempt.expiresMilliseconds, change.now + (timeout > 0 ? timeout : Execution.lingeringMillisecondsMax))
-            if hasEnded { run.endLingering(where: isMeant) }
-            return .done
+                attempt.expiresMilliseconds,
+                change.now + (timeout > 0 ? timeout : ActivityPart.lingeringMillisecondsMax))
+            if hasEnded { run.activities.endLingering(where: isMeant) }
         }
         return true
     }
+
+    /// The run of the attempt that a worker reports about. A report that comes after the end of the run is refused, but still
+    /// tells whether the attempt needs its slot.
+    func activityRun(_ target: ActivityTarget, hasEnded: Bool, _ change: inout Change) throws(ExecutionRejection)
+        -> Execution
+    {
+        do throws(ExecutionRejection) {
+            if let token = target.token { return try task(token.run) }
+            let execution = Temporal.WorkflowExecution(workflowID: target.workflowID, runID: target.runID)
+            let run = try run(ofActivity: target.activityID, in: execution)
+            if !run.isRunning { noteLingering(target, hasEnded: hasEnded, &change) }
+            return run
+        } catch {
+            noteLingering(target, hasEnded: hasEnded, &change)
+            throw error
+        }
+    }
+}
+
+extension ExecutionState {
+    var hasLingeringAttempts: Bool { !lingeringAttempts.isEmpty }
 }

@@ -23,12 +23,14 @@ extension ActivityControl {
     }
 }
 
-extension Execution {
-    /// Nil: the command is new.
+extension ActivityPart {
+    /// Returns nil if the command is new.
     func answer(toRepeated control: ActivityControl, _ rules: Rules) -> ExecutionResult? {
-        let open = activities.place(of: control.names.activityID, rules).map { activities[$0] }
-        // Only an activity without a workflow gets commands after its end.
-        guard let activity = open ?? state.abandonedActivities.first, let fingerprint = control.fingerprint,
+        let open = run.activityMemory.open.place(of: control.names.activityID, rules).map {
+            run.activityMemory.open[$0]
+        }
+        // Only a standalone activity gets commands after its end.
+        guard let activity = open ?? run.state.abandonedActivities.first, let fingerprint = control.fingerprint,
             activity.controlFingerprints.contains(fingerprint)
         else { return nil }
         guard case .options = control else { return .done }
@@ -37,10 +39,10 @@ extension Execution {
 
     func remember(_ control: ActivityControl, _ rules: Rules) {
         guard rules.remembersControls, let fingerprint = control.fingerprint else { return }
-        if let place = activities.place(of: control.names.activityID, rules) {
-            activities.modify(place) { $0.remember(fingerprint) }
-        } else if kind == .activity, !state.abandonedActivities.isEmpty {
-            state.abandonedActivities[0].remember(fingerprint)
+        if let place = run.activityMemory.open.place(of: control.names.activityID, rules) {
+            modify(place) { $0.remember(fingerprint) }
+        } else if run.kind == .activity, !run.state.abandonedActivities.isEmpty {
+            run.state.abandonedActivities[0].remember(fingerprint)
         }
     }
 }

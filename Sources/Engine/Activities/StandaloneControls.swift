@@ -1,10 +1,10 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// What workers and operators do to an activity without a workflow. They use the calls for activities of workflows, with an empty
+// Workers and operators reach a standalone activity by the calls for activities of workflows, with an empty
 // workflow id.
 extension ExecutionMachine {
-    /// The running workflow, which a run id alone may name, too; or else the activity without a workflow.
+    /// Finds the running workflow, which a run id alone may name, too; or else the standalone activity.
     func run(ofActivity id: String, in execution: Temporal.WorkflowExecution) throws(ExecutionRejection) -> Execution {
         guard rules.readsStore, execution.workflowID.isEmpty,
             execution.runID.isEmpty || lookUp(workflowID: "", runID: execution.runID) == nil
@@ -13,41 +13,40 @@ extension ExecutionMachine {
     }
 }
 
-extension Execution {
-    /// Empty for a run of another kind.
-    package internal(set) var standaloneActivity: StandaloneActivity {
-        get { if case .activity(let activity) = state.standalone { activity } else { StandaloneActivity() } }
-        set { state.standalone = .activity(newValue) }
-    }
+extension Execution { package var asActivity: StandaloneActivityRun { StandaloneActivityRun(run: self) } }
 
-    /// Of the one activity of such a run.
-    func placeOfStandalone() throws(ExecutionRejection) -> Int {
-        guard let place = activities.place(ofEvent: 1) else {
-            throw .precondition("activity '\(request.workflowID)' is in terminal state \(state.status)")
+/// The rules of a standalone activity, where they differ from those of an activity in a workflow.
+package struct StandaloneActivityRun {
+    package let run: Execution
+
+    /// The index of the run's only activity.
+    func openIndex() throws(ExecutionRejection) -> Int {
+        guard let place = run.activityMemory.open.place(ofEvent: 1) else {
+            throw .precondition("activity '\(run.request.workflowID)' is in terminal state \(run.state.status)")
         }
         return place
     }
 
     /// Unlike within a workflow, a command that does not fit the state of the activity is refused.
-    func controlStandalone(
+    func apply(
         _ control: ActivityControl, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         // Protocol level 7 keeps one request id, and none of a change of options.
         let requestID = if case .options = control { "" } else { control.names.requestID }
-        if standaloneActivity.isLastControl(requestID) { return .done }
-        let place = try placeOfStandalone()
-        let (activity, name) = (activities[place], "activity '\(request.workflowID)'")
+        if run.standaloneActivity.isLastControl(requestID) { return .done }
+        let place = try openIndex()
+        let (activity, name) = (run.activities[place], "activity '\(run.request.workflowID)'")
         switch control {
         case .options(let request): return try changeStandaloneOptions(request, place, &change)
         case _ where activity.cancelRequestedEventID > 0: throw .precondition("\(name) has a pending cancellation")
         case .pause where activity.pause != nil: throw .precondition("\(name) is paused already")
         case .unpause where activity.pause == nil: throw .precondition("\(name) is not paused")
         case .reset(let request) where request.restoreOriginalOptions:
-            delay(place, by: standaloneActivity.firstDelayMilliseconds, change)
+            delay(place, by: run.standaloneActivity.firstDelayMilliseconds, change)
         default: break
         }
-        let result = try apply(control, &change)
-        if !change.rules.remembersControls { standaloneActivity.controlRequestID = requestID }
+        let result = try run.activities.apply(control, &change)
+        if !change.rules.remembersControls { run.standaloneActivity.controlRequestID = requestID }
         followQueue()
         return result
     }
@@ -57,48 +56,50 @@ extension Execution {
     ) throws(ExecutionRejection) -> ExecutionResult {
         var others = asked
         others.updateMask?.paths.removeAll { $0 == "start_delay" || $0 == "startDelay" }
-        var milliseconds = asked.restoreOriginal ? standaloneActivity.firstDelayMilliseconds : nil
+        var milliseconds = asked.restoreOriginal ? run.standaloneActivity.firstDelayMilliseconds : nil
         if others.updateMask?.paths.count != asked.updateMask?.paths.count {
             let span = asked.activityOptions?.startDelay
             if let reason = Validation.duration(span, "StartDelay") { throw .invalid(reason) }
-            guard activities[place].startedMilliseconds == 0 else {
+            guard run.activities[place].startedMilliseconds == 0 else {
                 throw .precondition("cannot update start_delay: the first activity attempt has already been dispatched")
             }
             milliseconds = span.milliseconds
         }
         defer { followQueue() }
-        _ = try changeOptions(others, &change)
+        _ = try run.activities.changeOptions(others, &change)
         if let milliseconds { delay(place, by: milliseconds, change) }
-        return .options(answeredOptions(of: activities[place], change.rules))
+        return .options(run.activities.answeredOptions(of: run.activities[place], change.rules))
     }
 
     /// Sets the start delay, which counts from the start. It has no effect once an attempt has begun.
     private func delay(_ place: Int, by milliseconds: Int64, _ change: borrowing Change) {
-        let (due, now) = (state.startedMilliseconds + milliseconds, change.now)
-        guard activities[place].startedMilliseconds == 0, due != state.executionMilliseconds else { return }
+        let (due, now) = (run.state.startedMilliseconds + milliseconds, change.now)
+        guard run.activities[place].startedMilliseconds == 0, due != run.state.executionMilliseconds else { return }
         // A time in the past would use up the timeouts at once.
-        let isWaiting = state.executionMilliseconds > now
-        state.executionMilliseconds = due
+        let isWaiting = run.state.executionMilliseconds > now
+        run.state.executionMilliseconds = due
         guard isWaiting || due > now else { return }
-        withdraw(activities[place])
-        activities.modify(place) {
+        run.activities.withdraw(run.activities[place])
+        run.activities.modify(place) {
             ($0.scheduledMilliseconds, $0.attemptMilliseconds, $0.isQueued) = (max(due, now), max(due, now), false)
         }
     }
 
     /// - Parameter wait: as a workflow would wait for this activity.
-    func standaloneWait(_ wait: Wait) -> Wait {
+    func adjusted(_ wait: Wait) -> Wait {
         var wait = wait
         // Lists show a run with this wait as paused, which it is only once its attempt has ended.
-        if wait.kind == .paused, activities.contains(where: { $0.startedIndex > 0 }) { wait.kind = .activity }
-        if wait.kind == .activity, wait.untilMilliseconds == state.executionMilliseconds { wait.kind = .delayedStart }
+        if wait.kind == .paused, run.activityMemory.open.contains(where: { $0.isStarted }) { wait.kind = .activity }
+        if wait.kind == .activity, wait.untilMilliseconds == run.state.executionMilliseconds {
+            wait.kind = .delayedStart
+        }
         return wait
     }
 
     /// Lists have the queue of the run.
     private func followQueue() {
-        guard let activity = activities.element(ofEvent: 1) else { return }
-        state.request.taskQueue = .init(name: activity.attributes.taskQueue?.name ?? "")
+        guard let activity = run.activityMemory.open.element(ofEvent: 1) else { return }
+        run.state.request.taskQueue = .init(name: activity.attributes.taskQueue?.name ?? "")
     }
 }
 
@@ -115,5 +116,13 @@ extension StandaloneActivity {
 
     mutating func countHeartbeat(at milliseconds: Int64) {
         (heartbeatCount, heartbeatMilliseconds) = (heartbeatCount + 1, milliseconds)
+    }
+}
+
+extension Execution {
+    /// Empty for a run of another kind.
+    package internal(set) var standaloneActivity: StandaloneActivity {
+        get { if case .activity(let activity) = state.standalone { activity } else { StandaloneActivity() } }
+        set { state.standalone = .activity(newValue) }
     }
 }

@@ -11,7 +11,7 @@ package protocol JobKeeper: Component {
 }
 
 extension ExecutionCommand.BatchStep {
-    /// Its first command, which names the run.
+    /// The first command of the step names its run.
     var subject: ExecutionCommand? { commands.first.flatMap(Self.command) }
 
     fileprivate static func command(_ bytes: [UInt8]) -> ExecutionCommand? {
@@ -26,38 +26,10 @@ extension ExecutionCommand.BatchStep {
 }
 
 extension ExecutionMachine {
-    /// Of the entry that is being applied.
+    /// The namespace of the entry that is being applied.
     package var scopeNumber: Namespace.Number { scope.number }
 
-    /// One entry acts on the run and advances the job, so each happens once.
-    func apply(_ asked: ExecutionCommand.BatchStep, _ change: inout Change) throws(ExecutionRejection) {
-        var step = asked
-        if !rules.jobsFollowWorkflows { (step.newestRunID, step.isPart, step.partCount) = ("", false, 0) }
-        guard let keeper = components.lazy.compactMap({ $0 as? any JobKeeper }).first,
-            keeper.isNext(step, in: scope.number)
-        else { throw .outdated }
-        var problem = step.problem.isEmpty ? nil : step.problem
-        for command in step.commands.compactMap(ExecutionCommand.BatchStep.command) {
-            do throws(ExecutionRejection) {
-                if case .signal(let signal) = command, !step.firstRunID.isEmpty {
-                    _ = try find(signal.request.workflowExecution, chain: step.firstRunID)
-                }
-                try requireNewestRun(of: step, for: command, &change)
-                _ = try perform(command, &change)
-            } catch {
-                if step.mayWait, error == .closing || error == .outdated { throw error }
-                // Of several commands, the earlier ones would act again.
-                if case .exhausted(let reason) = error, rules.jobsFollowWorkflows, step.commands.count == 1 {
-                    keeper.didPutOff(step, reason: reason)
-                    throw error
-                }
-                problem = error.problem(of: command) ?? problem
-            }
-        }
-        keeper.didTake(step, problem: problem)
-    }
-
-    private func requireNewestRun(
+    fileprivate func requireNewestRun(
         of step: ExecutionCommand.BatchStep, for command: ExecutionCommand, _ change: inout Change
     )
         throws(ExecutionRejection)
@@ -81,5 +53,46 @@ extension ExecutionRejection {
         case (.invalid(let reason), _), (.exhausted(let reason), _), (.precondition(let reason), _): reason
         default: "the workflow was too busy"
         }
+    }
+}
+
+extension ExecutionCommand.BatchStep: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { subject?.runTarget ?? .none }
+    func receivers(from run: Execution) -> [RunName] { subject?.receivers(from: run) ?? [] }
+
+    func collectNeeds(
+        in namespace: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs
+    ) {
+        subject?.collectNeeds(in: namespace, of: engine, at: milliseconds, &needs)
+    }
+
+    /// One entry acts on the run and advances the job, so each happens once.
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        var step = self
+        if !engine.rules.jobsFollowWorkflows { (step.newestRunID, step.isPart, step.partCount) = ("", false, 0) }
+        guard let keeper = engine.components.lazy.compactMap({ $0 as? any JobKeeper }).first,
+            keeper.isNext(step, in: engine.scope.number)
+        else { throw .outdated }
+        var problem = step.problem.isEmpty ? nil : step.problem
+        for command in step.commands.compactMap(ExecutionCommand.BatchStep.command) {
+            do throws(ExecutionRejection) {
+                if case .signal(let signal) = command, !step.firstRunID.isEmpty {
+                    _ = try engine.find(signal.request.workflowExecution, chain: step.firstRunID)
+                }
+                try engine.requireNewestRun(of: step, for: command, &change)
+                _ = try engine.perform(command, &change)
+            } catch {
+                if step.mayWait, error == .closing || error == .outdated { throw error }
+                // A step with several commands cannot wait, because the earlier ones would act again.
+                if case .exhausted(let reason) = error, engine.rules.jobsFollowWorkflows, step.commands.count == 1 {
+                    keeper.didPutOff(step, reason: reason)
+                    throw error
+                }
+                problem = error.problem(of: command) ?? problem
+            }
+        }
+        keeper.didTake(step, problem: problem)
+        return .done
     }
 }

@@ -19,9 +19,9 @@ struct EntryBudget {
 
     mutating func count(_ run: Execution?) {
         guard let run, counted.insert(run.id.index).inserted else { return }
-        byteCount += run.history.byteCount + run.openByteCount + run.signalIDByteCount + run.waitingUpdateByteCount
+        byteCount += run.history.byteCount + run.openByteCount + run.signals.idByteCount + run.updates.waitingByteCount
         for event in run.state.bufferedEvents { byteCount += event.attributes?.payloadByteCount ?? 0 }
-        for activity in run.state.abandonedActivities { byteCount += activity.byteCount }
+        for activity in run.activities.abandoned { byteCount += activity.byteCount }
     }
 }
 

@@ -120,59 +120,10 @@ extension ExecutionMachine {
     /// As `EngineCommand.receivers`, for the commands of Swift workflows.
     func receivers(of command: Command, _ run: Execution) -> [RunName] {
         switch command {
-        case .end: run.receiversOfEnd
+        case .end: run.outbox.receiversOfEnd
         case .delegation(let child) where !child.workflowID.isEmpty:
             [.newest(run.state.namespace, UTF8Key(child.workflowID))]
         default: []
         }
-    }
-}
-
-extension Execution {
-    /// All that the delivery of the message may look up.
-    func names(for message: OutgoingMessage.Content) -> [RunName] {
-        func names(_ execution: Temporal.WorkflowExecution?) -> [RunName] {
-            guard let execution else { return [] }
-            let newest = RunName.newest(state.namespace, UTF8Key(execution.workflowID))
-            return execution.runID.isEmpty ? [newest] : [newest, .runID(UTF8Key(execution.runID))]
-        }
-        return switch message {
-        case .startChild(let child): names(.init(workflowID: child.workflowID))
-        case .signal(let signal): names(signal.execution)
-        case .cancel(let cancel): names(cancel.execution)
-        case .childEnd(let end): [.index(end.run)]
-        case .parentClosed(let closed): names(closed.child)
-        case .loan(let loan):
-            names(.init(workflowID: loan.workflowID)) + (loan.step == .repay ? [.index(state.parent?.run ?? 0)] : [])
-        case .adoption(let adoption):
-            names(.init(workflowID: adoption.child.execution.workflowID, runID: adoption.runID))
-        case .completion(let completion): [completion.caller.name]
-        }
-    }
-
-    /// Of the first messages, as far as one entry can deliver them: it starts one child at most.
-    func receivers(of messages: some Sequence<OutgoingMessage.Content>) -> [RunName] {
-        var (found, hasChild): ([RunName], Bool) = ([], false)
-        for message in messages.prefix(ExecutionMachine.deliveryCountMax) {
-            if case .startChild = message {
-                if hasChild { break }
-                hasChild = true
-            }
-            found += names(for: message)
-        }
-        return found
-    }
-
-    var receiversOfEnd: [RunName] {
-        let callers = state.callbacks.isEmpty ? [] : callersOfEnd
-        guard state.parent != nil || !state.children.isEmpty else { return callers }
-        let children = state.children.lazy.filter { $0.parentClosePolicy != .abandon && !$0.execution.runID.isEmpty }
-        let lender =
-            state.borrowedIndex == 0
-            ? [] : names(for: .loan(.init(workflowID: state.parent?.execution.workflowID ?? "")))
-        // The children that end with it report to this run.
-        let family: [RunName] = [.index(id.index), .index(state.parent?.run ?? 0)]
-        return family + lender + callers
-            + receivers(of: children.map { .parentClosed(ParentClosed(child: $0.execution)) })
     }
 }

@@ -5,12 +5,12 @@ import RaftoralTemporalMessages
 package struct StoredExecution: Sendable {
     package var index: LogIndex
     package var state: ExecutionState
-    /// Those before them are in the store already.
+    /// The events that were added since the last batch.
     package var events: EventLog.Piece
     package var historyByteCount: Int
-    /// Of a Swift run; of another one, its events.
+    /// The checkpoints of a Swift run, or the events of another run.
     package var checkpointCount: Int64
-    /// As its tokens have it.
+    /// The hash that the run's task tokens carry.
     package var workflowHash: UInt64
     /// Below level 7: entries can find it.
     package var isRemembered: Bool
@@ -69,7 +69,7 @@ extension ExecutionMachine {
         guard run.history.byteCount > byteCountMax else { return false }
         var first = min(run.storedEventCount, run.history.count - 1) + 1
         // The events of the next workflow task stay, unless they are more than a page.
-        let unseen = run.state.previousStartedEventID + 1
+        let unseen = run.workflowTask.previousStartedEventID + 1
         let count = run.history.count
         if run.isRunning, !run.isFunction, unseen < first,
             run.history.pageEnd(from: unseen, countMax: .max >> 1, byteCountMax: 16 * byteCountMax) == count
@@ -139,8 +139,7 @@ extension ExecutionMachine {
 
     private func take(_ run: Execution, isNewest: Bool) {
         run.space = namespaces[number: run.state.namespace]
-        (run.knownOwner, run.countedSlot) = (run.activeOwner, run.activeSlot)
-        run.countedVersion = run.versionUse
+        run.reduceParts((), Parts.Fetch())
         cache.insert(run, isNewest: isNewest)
         noteDeadline(of: run)
     }
@@ -196,24 +195,16 @@ extension Execution {
         guard count > 0, isFunction ? history.isWhole : neededEventIDs.allSatisfy(history.has) else {
             throw ImpossibleContent("the history of run \(id) is not whole")
         }
-        followHistory()
+        swift.followHistory()
         if !isRunning { function?.dropRecords() }
         isCountedAsClosed = !isRunning
         refreshByteCount()
     }
 
     /// The old events that entries and the answers to workers read. They stay in memory as long as the run does.
-    package var neededEventIDs: [Int64] {
-        var ids = [1, history.count]
-        if !state.callbacks.isEmpty { ids += undeliveredEventIDs }
-        guard isRunning else { return ids }
-        ids.append(min(state.previousStartedEventID + 1, history.count))
-        ids += activities.map(\.scheduledEventID)
-        for operation in state.operations where !operation.isStarted { ids.append(operation.scheduledEventID) }
-        return isFunction ? ids + state.children.map(\.initiatedEventID) : ids
-    }
+    package var neededEventIDs: [Int64] { reduceParts([1, history.count], Parts.NeededEvents()) }
 
-    /// Has `body` see these events, too.
+    /// Runs `body` with these events added to the history.
     package func with<Value>(_ events: [EventLog.Piece], _ body: () -> Value) -> Value {
         let copy = history
         history.insert(events)

@@ -3,35 +3,10 @@ import RaftoralTemporalMessages
 
 // What polls and operators do to worker deployments.
 extension ExecutionMachine {
-    func apply(_ command: ExecutionCommand.Deployment, _ change: inout Change) throws(ExecutionRejection)
-        -> ExecutionResult
-    {
-        guard let action = command.action else { throw .invalid("the command changes nothing of a deployment") }
-        let name = action.deploymentName
-        let old = scope.deployments?[name]
-        var edit = DeploymentEdit(
-            name: name, record: old, index: change.index, now: change.now, namespace: scope.number,
-            runCounts: scope.deployments?.runCounts ?? [:], unpolledBuilds: command.unpolledBuildIDs, rules: rules)
-        switch action {
-        case .join(let join): try edit.apply(join)
-        case .create(let request): try edit.apply(request)
-        case .delete: try edit.delete()
-        case .setCurrent(let request): try edit.apply(request)
-        case .setRamping(let request): try edit.apply(request)
-        case .setManager(let request): try edit.apply(request)
-        case .createVersion(let request): try edit.apply(request)
-        case .deleteVersion(let request): try edit.apply(request)
-        case .setMetadata(let request): try edit.apply(request)
-        }
-        if edit.record != old {
-            try requireRoom(for: edit.record, replacing: old)
-            keep(edit.record, as: name, in: scope, &change)
-        }
-        return .routed(before: old?.routing ?? .init(), conflictToken: edit.record?.routing.conflictToken ?? [])
-    }
-
     /// A change of the routing always has room: it may be the way back from a bad version.
-    private func requireRoom(for new: DeploymentRecord?, replacing old: DeploymentRecord?) throws(ExecutionRejection) {
+    fileprivate func requireRoom(for new: DeploymentRecord?, replacing old: DeploymentRecord?)
+        throws(ExecutionRejection)
+    {
         guard let new else { return }
         if let old, old.routing.revision != new.routing.revision, old.versions.count == new.versions.count { return }
         if old == nil, scope.deployments?.count ?? 0 >= Deployments.countMax {
@@ -77,7 +52,7 @@ private struct DeploymentEdit {
         runCounts[VersionUse(.init(deployment: name, build: build), isPinned: true)] ?? 0
     }
 
-    /// The place of the version, which is added if need be.
+    /// Returns the index of the version, and adds the version if it is new.
     private func add(_ build: String, to record: inout DeploymentRecord) throws(ExecutionRejection) -> Int {
         if let place = record.place(of: build) { return place }
         if record.versions.count >= Deployments.versionCountMax {
@@ -306,5 +281,36 @@ extension ExecutionRejection {
         .notFound(
             "build ID '\(version.build)' not found in Worker Deployment '\(version.deployment)': start a worker of this version"
         )
+    }
+}
+
+extension ExecutionCommand.Deployment: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { .none }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard let action = self.action else { throw .invalid("the command changes nothing of a deployment") }
+        let name = action.deploymentName
+        let old = engine.scope.deployments?[name]
+        var edit = DeploymentEdit(
+            name: name, record: old, index: change.index, now: change.now, namespace: engine.scope.number,
+            runCounts: engine.scope.deployments?.runCounts ?? [:], unpolledBuilds: self.unpolledBuildIDs,
+            rules: engine.rules)
+        switch action {
+        case .join(let join): try edit.apply(join)
+        case .create(let request): try edit.apply(request)
+        case .delete: try edit.delete()
+        case .setCurrent(let request): try edit.apply(request)
+        case .setRamping(let request): try edit.apply(request)
+        case .setManager(let request): try edit.apply(request)
+        case .createVersion(let request): try edit.apply(request)
+        case .deleteVersion(let request): try edit.apply(request)
+        case .setMetadata(let request): try edit.apply(request)
+        }
+        if edit.record != old {
+            try engine.requireRoom(for: edit.record, replacing: old)
+            engine.keep(edit.record, as: name, in: engine.scope, &change)
+        }
+        return .routed(before: old?.routing ?? .init(), conflictToken: edit.record?.routing.conflictToken ?? [])
     }
 }

@@ -39,8 +39,8 @@ package final class Deployments {
     private var records: [UTF8Key: DeploymentRecord] = [:]
     /// Follows from the records.
     private(set) var routings: [Queue: QueueRouting] = [:]
-    /// Of open runs. A deleted version keeps its counts, because it may come back.
-    package fileprivate(set) var runCounts: [VersionUse: Int] = [:]
+    /// The number of open runs of each version. A deleted version keeps its counts, because it may come back.
+    package internal(set) var runCounts: [VersionUse: Int] = [:]
     private(set) var byteCount = 0
 
     package subscript(name: String) -> DeploymentRecord? { records[UTF8Key(name)] }
@@ -136,7 +136,7 @@ package struct DeploymentChanges {
 }
 
 extension Namespace {
-    fileprivate var madeDeployments: Deployments {
+    var madeDeployments: Deployments {
         let made = deployments ?? Deployments()
         deployments = made
         return made
@@ -158,28 +158,5 @@ extension ExecutionMachine {
         let queues = namespace.madeDeployments.replace(name, by: record)
         deploymentChanges.records[namespace.number, default: []].insert(UTF8Key(name))
         if !queues.isEmpty { change.effects.append(.routingChanged(namespace.number, queues: queues)) }
-    }
-
-    /// Brings the counts up to a run that has changed. They make the drainage of a version exact.
-    func countVersion(of run: Execution, _ change: inout Change) {
-        let (own, wereBusy) = (run.versionUse, run.countedBusyVersions)
-        let busy = rules.countsBusyVersions ? run.busyVersions(besides: own) : []
-        guard run.countedVersion != own || wereBusy != busy, let namespace = run.space else { return }
-        let (old, new) = ([run.countedVersion] + wereBusy, [own] + busy)
-        run.countedVersion = own
-        if wereBusy != busy { run.state.versioning?.busyVersions = busy.map(\.version.text) }
-        let (ended, begun) = (old.filter { !new.contains($0) }, new.filter { !old.contains($0) })
-        for (use, step) in ended.map({ ($0, -1) }) + begun.map({ ($0, 1) }) where !use.version.isUnversioned {
-            let deployments = namespace.madeDeployments
-            let before = deployments.runCounts[use] ?? 0
-            let after = max(0, before + step)
-            deployments.runCounts[use] = after == 0 ? nil : after
-            deploymentChanges.counts[namespace.number, default: []].insert(use)
-            guard use.isPinned, before == 0 || after == 0, var record = deployments[use.version.deployment],
-                !record.isActive(use.version.build), let place = record.place(of: use.version.build)
-            else { continue }
-            record.versions[place].drainageMilliseconds = change.now
-            keep(record, as: record.name, in: namespace, &change)
-        }
     }
 }

@@ -2,18 +2,18 @@ import RaftoralBase
 import RaftoralTemporalMessages
 
 // The version on which a new run begins: children, continue-as-new, retries, cron runs and resets.
-extension Execution {
-    /// For a child or a run that continues this one. It inherits a version only on a queue of that version.
+extension VersionPart {
+    /// The versioning of a child or a successor, which inherits a version only on a queue of that version.
     /// - Parameter withOneTime: whether it inherits a one-time override, too.
-    func versioning(
+    func inheritedVersioning(
         forRunOn queue: String, _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified,
         withOneTime: Bool = false
     ) -> RunVersioning? {
-        guard let own = state.versioning else { return nil }
+        guard let own = run.state.versioning else { return nil }
         let override = own.forced.flatMap { $0.isPinned || withOneTime && !$0.isAutoUpgrade ? $0 : nil }
         let version = override?.target ?? WorkerVersion(own.version)
         guard !version.isUnversioned,
-            queue.isExactly(request.taskQueue?.name ?? "") || space?.has(queue, .workflow, in: version) == true
+            queue.isExactly(run.request.taskQueue?.name ?? "") || run.space?.has(queue, .workflow, in: version) == true
         else { return nil }
         let isPinned = override != nil || own.behavior == .pinned && own.forced?.isAutoUpgrade != true
         return RunVersioning(
@@ -22,11 +22,11 @@ extension Execution {
     }
 
     /// - Parameter asked: by the command that continues the run as new.
-    func versioning(
+    func inheritedVersioning(
         forSuccessorOn queue: String, _ initiator: Temporal.ContinueAsNewInitiator,
         _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified
     ) -> RunVersioning? {
-        guard let own = state.versioning, var next = versioning(forRunOn: queue, asked) else { return nil }
+        guard let own = run.state.versioning, var next = inheritedVersioning(forRunOn: queue, asked) else { return nil }
         guard initiator == .workflow || initiator == .retry && own.isInherited else {
             return next.forced.map { RunVersioning(forced: $0) }
         }
@@ -37,15 +37,24 @@ extension Execution {
         }
         return next
     }
+
+    func pass(
+        toSuccessor next: inout ExecutionState, _ initiator: Temporal.ContinueAsNewInitiator,
+        _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified
+    ) {
+        next.versioning = inheritedVersioning(forSuccessorOn: next.request.taskQueue?.name ?? "", initiator, asked)
+    }
+
+    func begin(with versioning: RunVersioning?) { run.state.versioning = versioning }
 }
 
 extension ExecutionMachine {
-    /// For the run that the command begins. Refuses an override that no worker could obey.
+    /// The versioning of the run that the command begins. Refuses an override that no worker could obey.
     func versioning(for start: ExecutionCommand.Start) throws(ExecutionRejection) -> RunVersioning? {
         guard start.parent != nil || !start.request.versioningOverride.isEmpty, rules.readsStore else { return nil }
         let queue = start.request.taskQueue?.name ?? ""
         let inherited = start.parent.flatMap { cache[$0.run] }?
-            .versioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)
+            .version.inheritedVersioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)
         guard let override = try scope.checked(start.request.versioningOverride, on: queue, pin: .unversioned) else {
             return inherited
         }
@@ -54,7 +63,7 @@ extension ExecutionMachine {
 }
 
 extension RunVersioning {
-    /// Of a run that begins.
+    /// Adds the versioning of a new run to its first event.
     func record(in event: inout Temporal.WorkflowExecutionStartedEventAttributes) {
         event.versioningOverride = forced?.encoded() ?? []
         guard isInherited else { return }
@@ -70,7 +79,7 @@ extension RunVersioning {
 }
 
 extension ExecutionState {
-    /// What an event before the point of a reset means for the version of the new run.
+    /// Rebuilds the versioning of a reset from an event before its point.
     mutating func replayVersioning(_ event: Temporal.HistoryEvent.Attributes) {
         var new = versioning ?? RunVersioning()
         switch event {

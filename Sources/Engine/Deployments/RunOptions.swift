@@ -184,22 +184,24 @@ extension Temporal.PostResetOperation.SignalWorkflow {
     }
 }
 
-extension Execution {
+extension VersionPart {
     /// The waiting tasks follow at once. No workflow task is scheduled for it.
     func changeOptions(
         _ request: Temporal.UpdateWorkflowExecutionOptionsRequest, in namespace: Namespace, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        if isTaskProtected { throw .closing }
-        let event = try state.take(
+        if run.workflowTask.isProtected { throw .closing }
+        let event = try run.state.take(
             request.workflowExecutionOptions, request.updateMask, identity: request.identity, in: namespace)
         if let event {
-            didChangeRequest()
-            if state.workflowTask?.startedIndex == 0 { change.effects.append(.workflowTaskQueued(id.index)) }
-            if waitsForLimit { change.effects.append(.admissionChanged(id.index)) }
-            requeueActivities(&change)
-            record([event], needsWorker: false, &change)
+            run.didChangeRequest()
+            if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
+            if run.waitsForLimit { change.effects.append(.admissionChanged(run.id.index)) }
+            run.activities.requeue(&change)
+            run.record([event], needsWorker: false, &change)
         }
         return .runOptions(
-            .init(versioningOverride: state.versioning?.forced?.encoded() ?? [], priority: state.request.priority))
+            .init(
+                versioningOverride: run.state.versioning?.forced?.encoded() ?? [], priority: run.state.request.priority)
+        )
     }
 }

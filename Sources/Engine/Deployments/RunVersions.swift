@@ -10,6 +10,14 @@ extension ExecutionState {
         }
         set { versioningBox = newValue.map { .versioning($0) } }
     }
+
+    /// The search attributes that lists show. Workers and later runs get only those of the request.
+    package var listedAttributes: Temporal.SearchAttributes? {
+        guard let versioning else { return attributesWithProblems }
+        var attributes = attributesWithProblems ?? .init()
+        versioning.add(to: &attributes)
+        return attributes
+    }
 }
 
 extension RunVersioning {
@@ -47,14 +55,14 @@ extension RunVersioning {
             keywords: usedVersions.map { WorkerVersion($0).label })
     }
 
-    /// For the search attribute `BuildIds`.
+    /// The values of the search attribute `BuildIds`.
     var buildIDs: [String] {
         pin.isUnversioned ? usedVersions.map { "versioned:\(WorkerVersion($0).build)" } : ["pinned:\(pin.label)"]
     }
 
     /// The version to which the run is on its way: a worker there has its task, has failed at it, or is about to get it.
     private func transition(with task: PendingWorkflowTask?) -> WorkerVersion? {
-        if let task, task.startedIndex > 0 || task.attempt > 1, pin.isUnversioned, !taskVersion.isExactly(version) {
+        if let task, task.isStarted || task.attempt > 1, pin.isUnversioned, !taskVersion.isExactly(version) {
             return WorkerVersion(taskVersion)
         }
         return isMoving ? WorkerVersion(nextVersion) : nil
@@ -73,14 +81,30 @@ extension RunVersioning {
     }
 }
 
-// Which version gets the tasks of a run. The leader matches by the same rules, but the routing may change before its entry is applied.
-extension Execution {
+extension Execution { package var version: VersionPart { VersionPart(run: self) } }
+
+/// Decides which version gets the tasks of a run. The leader matches by the same rules, but the routing may change before its
+/// entry is applied.
+/// - State: `versioning`, `versioningBox`, `versionMemory`.
+package struct VersionPart: RunPart {
+    package let run: Execution
+
+    struct Memory {
+        /// The version under which the engine counts the run.
+        var counted = VersionUse.unversioned
+    }
+
+    package var current: RunVersioning? { run.state.versioning }
+    var counted: VersionUse { run.versionMemory.counted }
+
+    func didFetch() { run.versionMemory.counted = versionUse }
+
     /// False for nearly all runs of a namespace without worker deployments.
-    var mayBeVersioned: Bool { state.versioningBox != nil || space?.deployments != nil }
+    var mayBeVersioned: Bool { run.state.versioningBox != nil || run.space?.deployments != nil }
 
     package var route: TaskRoute {
-        var route = TaskRoute(hash: workflowHash)
-        guard let versioning = state.versioning else { return route }
+        var route = TaskRoute(hash: run.workflowHash)
+        guard let versioning = run.state.versioning else { return route }
         route.pin = versioning.pin
         if versioning.initialBehavior == .useRampingVersion, !versioning.hasCompletedTask {
             route.bucket = TaskRoute.rampingBucket
@@ -88,21 +112,23 @@ extension Execution {
         return route
     }
 
-    private var queueName: String { request.taskQueue?.name ?? "" }
+    private var queueName: String { run.request.taskQueue?.name ?? "" }
 
     /// The version whose workers get its workflow tasks and queries.
-    package var workflowVersion: WorkerVersion {
-        mayBeVersioned ? space?.version(for: route, on: queueName, .workflow) ?? .unversioned : .unversioned
+    package var ofNextTask: WorkerVersion {
+        mayBeVersioned ? run.space?.version(for: route, on: queueName, .workflow) ?? .unversioned : .unversioned
     }
 
-    /// While it is moving to another version, its activities are in no queue.
-    package var isMoving: Bool { state.versioningBox != nil && state.versioning?.isMoving == true }
+    /// While the run moves to another version, its activities are in no queue.
+    package var isMoving: Bool { run.state.versioningBox != nil && run.state.versioning?.isMoving == true }
 
     /// A run counts as pinned to the worker that has its workflow task, which may yet pin it.
     var versionUse: VersionUse {
-        guard let versioning = state.versioning, isRunning else { return .unversioned }
+        guard let versioning = run.state.versioning, run.isRunning else { return .unversioned }
         guard versioning.pin.isUnversioned else { return VersionUse(versioning.pin, isPinned: true) }
-        return VersionUse(WorkerVersion(isTaskOut ? versioning.taskVersion : versioning.version), isPinned: isTaskOut)
+        return VersionUse(
+            WorkerVersion(run.workflowTask.isStarted ? versioning.taskVersion : versioning.version),
+            isPinned: run.workflowTask.isStarted)
     }
 
     /// The versions whose workers execute a task of the run, in order. It counts as pinned to them, too.
@@ -113,11 +139,11 @@ extension Execution {
             if !version.isUnversioned, use != own, !busy.contains(use) { busy.append(use) }
         }
         // An override may have pinned the run to another version meanwhile.
-        if isTaskOut { add(taskVersion) }
-        for activity in activities where activity.startedIndex > 0 { add(WorkerVersion(activity.version)) }
-        if !state.lingeringAttempts.isEmpty {
-            let eventIDs = Set(state.lingeringAttempts.map(\.token.scheduledEventID))
-            for activity in state.abandonedActivities where eventIDs.contains(activity.scheduledEventID) {
+        if run.workflowTask.isStarted { add(ofLastTask) }
+        for activity in run.activities.open where activity.isStarted { add(WorkerVersion(activity.version)) }
+        if !run.activities.lingering.isEmpty {
+            let eventIDs = Set(run.activities.lingering.map(\.token.scheduledEventID))
+            for activity in run.activities.abandoned where eventIDs.contains(activity.scheduledEventID) {
                 add(WorkerVersion(activity.version))
             }
         }
@@ -126,23 +152,23 @@ extension Execution {
 
     /// The state has them, because a run from before protocol level 8 is counted only with its next change.
     var countedBusyVersions: [VersionUse] {
-        state.versioning?.busyVersions.map { VersionUse(WorkerVersion($0), isPinned: true) } ?? []
+        run.state.versioning?.busyVersions.map { VersionUse(WorkerVersion($0), isPinned: true) } ?? []
     }
 
     // MARK: - Workflow tasks
 
-    /// Of the worker that has the workflow task, or has had the last one.
-    var taskVersion: WorkerVersion { WorkerVersion(state.versioning?.taskVersion ?? "") }
+    /// The version of the worker that has the workflow task, or had the last one.
+    var ofLastTask: WorkerVersion { WorkerVersion(run.state.versioning?.taskVersion ?? "") }
 
     /// A pinned run learns whether new runs would go to another version, so that it can continue as new there.
     func didHandOut(to worker: WorkerVersion) {
-        guard !worker.isUnversioned || state.versioningBox != nil else { return }
-        var versioning = state.versioning ?? RunVersioning()
+        guard !worker.isUnversioned || run.state.versioningBox != nil else { return }
+        var versioning = run.state.versioning ?? RunVersioning()
         (versioning.taskVersion, versioning.isTargetChanged) = (worker.text, false)
         if versioning.forced != nil {
             (versioning.notifiedTarget, versioning.declinedTarget) = (nil, nil)
         } else if versioning.behavior == .pinned {
-            let target = space?.routing(of: queueName, .workflow)?.target(of: route.bucket) ?? .unversioned
+            let target = run.space?.routing(of: queueName, .workflow)?.target(of: route.bucket) ?? .unversioned
             if target == versioning.pin {
                 (versioning.notifiedTarget, versioning.declinedTarget) = (nil, nil)
             } else if versioning.declinedTarget.map({ WorkerVersion($0) }) != target {
@@ -150,7 +176,7 @@ extension Execution {
                 (versioning.notifiedTarget, versioning.declinedTarget) = (target.text, nil)
             }
         }
-        state.versioning = versioning
+        run.state.versioning = versioning
     }
 
     /// Takes the behavior that the worker reports, and adds it to the event.
@@ -160,58 +186,84 @@ extension Execution {
         _ change: inout Change
     ) {
         var named = ""
-        if !request.deploymentOptions.isEmpty, change.rules.fillsAllFields, taskVersion.isUnversioned {
+        if !request.deploymentOptions.isEmpty, change.rules.fillsAllFields, ofLastTask.isUnversioned {
             named = (try? Temporal.WorkerDeploymentOptions(decoding: request.deploymentOptions))?.deploymentName ?? ""
         }
-        guard state.versioningBox != nil || !named.isEmpty else { return }
-        var versioning = state.versioning ?? RunVersioning()
+        guard run.state.versioningBox != nil || !named.isEmpty else { return }
+        var versioning = run.state.versioning ?? RunVersioning()
         versioning.unversionedDeployment = named
-        let (worker, before, wasMoving) = (taskVersion, route, versioning.isMoving)
+        let (worker, before, wasMoving) = (ofLastTask, route, versioning.isMoving)
         versioning.didComplete(
             on: worker, as: change.injectedBugs.forgetsPins ? .autoUpgrade : request.versioningBehavior)
-        state.versioning = versioning
+        run.state.versioning = versioning
         (event.versioningBehavior, event.workerDeploymentName) = (
             versioning.behavior, worker.isUnversioned ? named : worker.deployment
         )
         event.deploymentVersion = worker.message?.encoded() ?? []
-        if wasMoving || route != before { requeueActivities(&change) }
+        if wasMoving || route != before { run.activities.requeue(&change) }
     }
 
     // MARK: - Activities
 
-    /// The activities that wait have another place in the queues.
-    func requeueActivities(_ change: inout Change) {
-        for activity in activities where activity.isWaiting {
-            change.effects.append(.activityQueued(id.index, scheduledEventID: activity.scheduledEventID))
-        }
-    }
-
-    func didHandOut(activity place: Int, to worker: WorkerVersion) {
-        activities.modify(place) { $0.version = worker.text }
+    func didHandOutActivity(to worker: WorkerVersion) {
         // The machine counts only runs that have one.
-        if !worker.isUnversioned, state.versioningBox == nil { state.versioning = RunVersioning() }
+        if !worker.isUnversioned, run.state.versioningBox == nil { run.state.versioning = RunVersioning() }
     }
 
     func takes(_ activity: PendingActivity, on worker: WorkerVersion) -> Bool {
-        guard mayBeVersioned, let space else { return worker.isUnversioned }
+        guard mayBeVersioned, let space = run.space else { return worker.isUnversioned }
         return !isMoving
             && worker == space.version(for: route, on: activity.attributes.taskQueue?.name ?? "", .activity)
     }
 
     /// An activity must not run newer code than the workflow that gets its result. So the workflow moves to its target first.
     func mustMove(before worker: WorkerVersion) -> Bool {
-        guard mayBeVersioned, !isFunction, state.previousStartedEventID > 0 else { return false }
-        let versioning = state.versioning ?? RunVersioning()
-        return versioning.pin.isUnversioned && worker != WorkerVersion(versioning.version) && worker == workflowVersion
+        guard mayBeVersioned, !run.isFunction, run.workflowTask.previousStartedEventID > 0 else { return false }
+        let versioning = run.state.versioning ?? RunVersioning()
+        return versioning.pin.isUnversioned && worker != WorkerVersion(versioning.version) && worker == ofNextTask
     }
 
     /// The next workflow task that completes ends the move.
     func move(to worker: WorkerVersion, _ change: inout Change) {
-        var versioning = state.versioning ?? RunVersioning()
+        var versioning = run.state.versioning ?? RunVersioning()
         (versioning.isMoving, versioning.nextVersion) = (true, worker.text)
-        state.versioning = versioning
-        for activity in activities { withdraw(activity) }
-        _ = leaveStickyQueue(&change)
-        scheduleWorkflowTask(&change)
+        run.state.versioning = versioning
+        for activity in run.activities.open { run.activities.withdraw(activity) }
+        _ = run.workflowTask.leaveStickyQueue(&change)
+        run.workflowTask.schedule(&change)
+    }
+
+    // MARK: - Counts
+
+    /// Brings the counts up to a run that has changed. They make the drainage of a version exact.
+    func didChange(in engine: ExecutionMachine, _ change: inout Change) {
+        if run.state.versioningBox != nil { recount(in: engine, &change) }
+    }
+
+    private func recount(in engine: ExecutionMachine, _ change: inout Change) {
+        let (own, wereBusy) = (versionUse, countedBusyVersions)
+        let busy = engine.rules.countsBusyVersions ? busyVersions(besides: own) : []
+        guard run.versionMemory.counted != own || wereBusy != busy, let namespace = run.space else { return }
+        let (old, new) = ([run.versionMemory.counted] + wereBusy, [own] + busy)
+        run.versionMemory.counted = own
+        if wereBusy != busy { run.state.versioning?.busyVersions = busy.map(\.version.text) }
+        let (ended, begun) = (old.filter { !new.contains($0) }, new.filter { !old.contains($0) })
+        for (use, step) in ended.map({ ($0, -1) }) + begun.map({ ($0, 1) }) where !use.version.isUnversioned {
+            let deployments = namespace.madeDeployments
+            let before = deployments.runCounts[use] ?? 0
+            let after = max(0, before + step)
+            deployments.runCounts[use] = after == 0 ? nil : after
+            engine.deploymentChanges.counts[namespace.number, default: []].insert(use)
+            guard use.isPinned, before == 0 || after == 0, var record = deployments[use.version.deployment],
+                !record.isActive(use.version.build), let place = record.place(of: use.version.build)
+            else { continue }
+            record.versions[place].drainageMilliseconds = change.now
+            engine.keep(record, as: record.name, in: namespace, &change)
+        }
+    }
+
+    /// Where `version_counts` has this run.
+    package var storedVersionUses: [VersionUse] {
+        (versionUse.version.isUnversioned ? [] : [versionUse]) + countedBusyVersions
     }
 }

@@ -1,15 +1,6 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-extension ExecutionCommand.Deployment: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
-    }
-}
-
 extension ExecutionCommand.RunOptions: EngineCommand {
     static let requiredLevel = Version.rulesLevel
     var runTarget: Target { Target(request.workflowExecution, orNewestOf: firstRunID) }
@@ -17,7 +8,7 @@ extension ExecutionCommand.RunOptions: EngineCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.running(request.workflowExecution, orNewestOf: firstRunID)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
-            try run.changeOptions(request, in: engine.scope, &change)
+            try run.version.changeOptions(request, in: engine.scope, &change)
         }
     }
 }

@@ -13,12 +13,10 @@ package enum RunLimit: String, CaseIterable, Sendable {
 }
 
 extension ExecutionState {
-    private var ownSignalCount: Int { signalRequestIDs.count - Int(inheritedSignalCount) }
-
     /// The kind of messages of which it may get no further one.
     package var reachedMessageLimit: RunLimit? {
-        ownSignalCount >= Execution.signalCountMax
-            ? .signals : updates.count >= Execution.updateCountMax ? .updates : nil
+        ownSignalCount >= SignalPart.signalCountMax
+            ? .signals : updateCount >= UpdatePart.updateCountMax ? .updates : nil
     }
 
     /// The limit that the run approaches or has reached; of several, one that ends it.
@@ -34,8 +32,8 @@ extension ExecutionState {
         if RunLimit.isNear(Int(count), isFunction ? limits.checkpointCountPerRunMax : Int(Execution.eventCountMax)) {
             return isFunction ? .checkpoints : .events
         }
-        if RunLimit.isNear(ownSignalCount, Execution.signalCountMax) { return .signals }
-        return RunLimit.isNear(updates.count, Execution.updateCountMax) ? .updates : nil
+        if RunLimit.isNear(ownSignalCount, SignalPart.signalCountMax) { return .signals }
+        return RunLimit.isNear(updateCount, UpdatePart.updateCountMax) ? .updates : nil
     }
 }
 

@@ -2,37 +2,72 @@ import RaftoralBase
 import RaftoralModel
 import RaftoralTemporalMessages
 
-// What a run remembers of code that fails. Further attempts leave no events, so the history could not tell.
-extension Execution {
+extension Execution { package var trouble: TroublePart { TroublePart(run: self) } }
+
+/// Remembers why the code of a run fails. Further attempts leave no events, so the history could not tell.
+/// - State: `trouble`.
+package struct TroublePart: RunPart {
+    package let run: Execution
+
+    var byteCount: Int { run.state.trouble == nil ? 0 : 2 * Trouble.messageByteCountMax }
+
+    func clear() { run.state.trouble = nil }
+    func didClose(_: borrowing Change) { clear() }
+
+    func didStall(_ change: borrowing Change) {
+        if change.rules.recordsTroubles { run.state.trouble = Trouble(sinceMilliseconds: change.now, position: .max) }
+    }
+
     /// - Parameter new: the failure, without a count and a time.
     func note(_ new: Trouble, of task: PendingWorkflowTask, _ change: borrowing Change) {
         guard change.rules.recordsTroubles else { return }
-        let old = state.trouble
+        let old = run.state.trouble
         // Workers report only their first failures, and let the next attempts time out.
         var trouble = new.isTimeout && task.attempt > 1 ? old ?? Trouble() : new.bounded
         trouble.count = min(old?.count ?? task.attempt - 1, .max - 1) + 1
         trouble.sinceMilliseconds = old?.sinceMilliseconds ?? change.now
         if let build = old?.buildID, !build.isEmpty { trouble.buildID = build }
-        state.trouble = trouble
+        run.state.trouble = trouble
     }
 
     func apply(_ report: ExecutionCommand.ReportTrouble, _ change: borrowing Change) -> ExecutionResult {
-        guard change.rules.recordsTroubles, isRunning, let function, function.epoch == report.epoch else {
+        guard change.rules.recordsTroubles, run.isRunning, let function = run.function, function.epoch == report.epoch
+        else {
             return .done
         }
         guard var trouble = report.trouble?.bounded else {
-            endTrouble(at: report.position)
+            clear(at: report.position)
             return .done
         }
         // The step may have succeeded before its report arrived.
         guard !function.hasRecord(at: report.position) else { return .done }
         trouble.position = report.position
-        trouble.sinceMilliseconds = state.trouble?.sinceMilliseconds ?? change.now
-        state.trouble = trouble
+        trouble.sinceMilliseconds = run.state.trouble?.sinceMilliseconds ?? change.now
+        run.state.trouble = trouble
         return .done
     }
 
-    func endTrouble(at position: UInt32) { if state.trouble?.position == position { state.trouble = nil } }
+    func clear(at position: UInt32) { if run.state.trouble?.position == position { run.state.trouble = nil } }
+
+    func wait(in queue: String) -> Wait? {
+        if let stalled = run.state.function?.stalled, !stalled.isEmpty {
+            return Wait(
+                kind: .workflowTaskFails, queue: queue,
+                cause: Wait.cause(ofStall: stalled),
+                sinceMilliseconds: run.state.trouble?.sinceMilliseconds ?? 0,
+                message: stalled.shortened(to: Trouble.messageByteCountMax))
+        }
+        guard
+            let trouble = run.state.trouble
+                ?? (run.workflowTask.isFailing ? Trouble(count: run.workflowTask.nextAttempt - 1) : nil),
+            trouble.persists || run.isFunction
+        else { return nil }
+        return Wait(
+            kind: trouble.step.isEmpty ? .workflowTaskFails : .activityFails, queue: queue,
+            failingActivity: trouble.step, cause: trouble.causeName, sinceMilliseconds: trouble.sinceMilliseconds,
+            name: trouble.step, message: trouble.message, attempt: min(trouble.count, .max - 1) + 1,
+            buildID: trouble.buildID)
+    }
 }
 
 extension Trouble {
@@ -68,12 +103,12 @@ extension Temporal.Failure {
         }
     }
 
-    /// Its author expects it, as when an activity polls by failing.
+    /// The author of the code expects the failure, as when an activity polls by failing.
     var isBenign: Bool { if case .applicationFailureInfo(let info) = failureInfo { info.category == 1 } else { false } }
 }
 
 extension String {
-    /// It ends before a U+0000, which no message can carry.
+    /// The result ends before a U+0000, which no message can carry.
     package func shortened(to byteCountMax: Int) -> String {
         var end = utf8.prefix(byteCountMax).prefix { $0 != 0 }.endIndex
         guard end < endIndex else { return self }
@@ -86,15 +121,7 @@ extension ExecutionState {
     /// The search attribute by which Temporal's tools find runs whose workflow task keeps failing.
     package static let reportedProblems = "TemporalReportedProblems"
 
-    /// As lists have them. Workers and later runs get only those of the request.
-    package var listedAttributes: Temporal.SearchAttributes? {
-        guard let versioning else { return attributesWithProblems }
-        var attributes = attributesWithProblems ?? .init()
-        versioning.add(to: &attributes)
-        return attributes
-    }
-
-    private var attributesWithProblems: Temporal.SearchAttributes? {
+    var attributesWithProblems: Temporal.SearchAttributes? {
         guard let trouble, trouble.persists, function == nil else { return request.searchAttributes }
         let (category, cause) =
             trouble.isTimeout

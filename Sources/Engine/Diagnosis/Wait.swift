@@ -27,7 +27,7 @@ package struct Wait: Sendable {
     // Runs with the same values of these, and of the same type, are counted together.
     package var kind: Kind
     package var queue: String
-    /// Only if it fails. Or the Nexus endpoint that fails or has not answered.
+    /// The activity that fails, or the Nexus endpoint that fails or has not answered.
     package var failingActivity = ""
     /// One of the constants, the type of the failure, or the version to which the run is pinned. Empty: it is not known.
     package var cause = ""
@@ -36,7 +36,7 @@ package struct Wait: Sendable {
     package var sinceMilliseconds: Int64 = 0
     /// 0: no such time.
     package var untilMilliseconds: Int64 = 0
-    /// Of the activity, timer, child, signal or limit.
+    /// The name of the activity, timer, child, signal or limit.
     package var name = ""
     package var activityID = ""
     package var message = ""
@@ -50,51 +50,53 @@ package struct Wait: Sendable {
     ]
 
     /// The reason of a codec's failure ends with the user's own text, so its beginning decides.
-    fileprivate static func cause(ofStall reason: String) -> String {
+    static func cause(ofStall reason: String) -> String {
         reason.hasPrefix("the codec") ? codec : reason.has("determinism") ? nonDeterminism : ""
     }
 
-    fileprivate static func cause(ofType type: String, _ message: String) -> String {
+    static func cause(ofType type: String, _ message: String) -> String {
         unknownTypeMessages.contains(where: message.has) ? unknownType : type
     }
 }
 
 extension Execution {
-    /// Nil: it has ended. What keeps the run from advancing comes before what it waits for as planned.
+    /// Returns nil for an ended run. What keeps the run from advancing comes before what it waits for as planned.
     /// - Parameter awaitedMessage: the signal or update that a function waits for, which only its history has.
     package func wait(awaitedMessage: String?) -> Wait? {
         guard isRunning else { return nil }
         let queue = state.request.taskQueue?.name ?? ""
-        if let pause = currentPause {
+        if let pause = pause.current {
             return Wait(
                 kind: .workflowPaused, queue: queue, sinceMilliseconds: pause.milliseconds, message: pause.reason)
         }
-        if let wait = failingCode(in: queue) { return wait }
-        if waitsForLimit, let slot = state.slot {
+        if let wait = trouble.wait(in: queue) { return wait }
+        if waitsForLimit, let wanted = slot.own {
             return Wait(
-                kind: .admission, queue: queue, cause: Wait.runningLimit, sinceMilliseconds: slot.waitingMilliseconds,
-                name: awaitedLimit ?? "")
+                kind: .admission, queue: queue, cause: Wait.runningLimit, sinceMilliseconds: wanted.waitingMilliseconds,
+                name: slot.awaitedLimit ?? "")
         }
-        let operation = state.operations.isEmpty ? nil : operationWait
-        if let operation, operation.kind.mayBeStuck, state.workflowTask == nil, activityWait?.kind.mayBeStuck != true {
+        let operation = operations.open.isEmpty ? nil : operations.wait
+        if let operation, operation.kind.mayBeStuck, workflowTask.phase == .idle,
+            activities.wait?.kind.mayBeStuck != true
+        {
             return operation
         }
-        if let task = state.workflowTask, task.startedIndex == 0 {
+        if let task = workflowTask.pending, !task.isStarted {
             return Wait(
                 kind: .queuedWorkflowTask, queue: queue, cause: pinCause, sinceMilliseconds: task.scheduledMilliseconds)
         }
-        if var wait = activityWait {
+        if var wait = activities.wait {
             if wait.kind == .queuedActivity || wait.kind == .activity { wait.cause = pinCause }
-            return kind == .activity ? standaloneWait(wait) : wait
+            return kind == .activity ? asActivity.adjusted(wait) : wait
         }
-        if let task = state.workflowTask {
+        if let task = workflowTask.pending {
             return Wait(kind: .workflowTask, queue: queue, sinceMilliseconds: task.startedMilliseconds)
         }
         if state.firstTaskMilliseconds > 0 {
             return Wait(kind: .delayedStart, queue: queue, untilMilliseconds: state.firstTaskMilliseconds)
         }
-        let timer = timers.min { $0.fireMilliseconds < $1.fireMilliseconds }
-        if timer == nil, awaitedMessage != nil || !isFunction && operation == nil && state.children.isEmpty,
+        let timer = timers.open.min { $0.fireMilliseconds < $1.fireMilliseconds }
+        if timer == nil, awaitedMessage != nil || !isFunction && operation == nil && children.open.isEmpty,
             let limit = state.reachedMessageLimit
         {
             return Wait(kind: .messageLimit, queue: queue, cause: limit.rawValue)
@@ -104,7 +106,7 @@ extension Execution {
                 kind: .signal, queue: queue, untilMilliseconds: timer?.fireMilliseconds ?? 0, name: awaitedMessage)
         }
         if let operation { return operation }
-        if let child = state.children.first {
+        if let child = children.open.first {
             return Wait(kind: .child, queue: queue, name: child.execution.workflowID)
         }
         if let timer { return Wait(kind: .timer, queue: queue, untilMilliseconds: timer.fireMilliseconds) }
@@ -112,60 +114,11 @@ extension Execution {
     }
 
     /// Pinned runs wait for other workers than the rest of their queue.
-    private var pinCause: String { state.versioning?.pin.label ?? "" }
-
-    private func failingCode(in queue: String) -> Wait? {
-        if let stalled = state.function?.stalled, !stalled.isEmpty {
-            return Wait(
-                kind: .workflowTaskFails, queue: queue,
-                cause: Wait.cause(ofStall: stalled),
-                sinceMilliseconds: state.trouble?.sinceMilliseconds ?? 0,
-                message: stalled.shortened(to: Trouble.messageByteCountMax))
-        }
-        guard let trouble = state.trouble ?? (isTaskFailing ? Trouble(count: state.nextAttempt - 1) : nil),
-            trouble.persists || isFunction
-        else { return nil }
-        return Wait(
-            kind: trouble.step.isEmpty ? .workflowTaskFails : .activityFails, queue: queue,
-            failingActivity: trouble.step, cause: trouble.causeName, sinceMilliseconds: trouble.sinceMilliseconds,
-            name: trouble.step, message: trouble.message, attempt: min(trouble.count, .max - 1) + 1,
-            buildID: trouble.buildID)
-    }
-
-    /// For the first activity that fails; else for the one that has waited longest for a worker; else for any.
-    private var activityWait: Wait? {
-        var chosen: PendingActivity?
-        for activity in activities {
-            if activity.attempt >= 3, activity.pause == nil {
-                let failure = Temporal.Failure(reading: activity.lastFailure)
-                if failure?.isBenign != true { return activity.wait(.activityFails, failure) }
-            }
-            if chosen.map({ activity.urgency < $0.urgency }) ?? true { chosen = activity }
-        }
-        return chosen.map { $0.wait($0.isWaiting ? .queuedActivity : $0.pause == nil ? .activity : .paused) }
-    }
-}
-
-extension PendingActivity {
-    fileprivate var urgency: (Int, Int64) { (isWaiting ? 0 : pause == nil ? 1 : 2, attemptMilliseconds) }
-
-    fileprivate func wait(_ kind: Wait.Kind, _ failure: Temporal.Failure? = nil) -> Wait {
-        var wait = Wait(
-            kind: kind, queue: attributes.taskQueue?.name ?? "",
-            sinceMilliseconds: kind == .queuedActivity
-                ? attemptMilliseconds : pause?.milliseconds ?? scheduledMilliseconds,
-            untilMilliseconds: isQueued || pause != nil ? 0 : attemptMilliseconds,
-            name: attributes.activityType?.name ?? "", activityID: attributes.activityID, attempt: attempt)
-        guard kind == .activityFails else { return wait }
-        wait.failingActivity = wait.name
-        wait.message = failure?.message.shortened(to: Trouble.messageByteCountMax) ?? ""
-        wait.cause = Wait.cause(ofType: failure?.typeName.shortened(to: Trouble.nameByteCountMax) ?? "", wait.message)
-        return wait
-    }
+    private var pinCause: String { version.current?.pin.label ?? "" }
 }
 
 extension Trouble {
-    fileprivate var causeName: String {
+    var causeName: String {
         if isTimeout { return Wait.timeout }
         // Go's SDK reports some of them as panics.
         if cause == .nonDeterministicError || message.has("TMPRL1100") { return Wait.nonDeterminism }

@@ -1,14 +1,38 @@
+import RaftoralBase
 import RaftoralTemporalMessages
 
-// Children: runs that a workflow starts and whose ends it hears of.
-extension Execution {
+extension Execution { package var children: ChildPart { ChildPart(run: self) } }
+
+/// The children of a run: it starts them, and hears of their ends.
+/// - State: `children`.
+package struct ChildPart: RunPart {
+    package let run: Execution
+
+    package var open: [PendingChild] { run.state.children }
+    var byteCount: Int { open.count * 200 }
+    var neededEventIDs: [Int64] { run.isFunction ? open.map(\.initiatedEventID) : [] }
+
+    func didClose(_: borrowing Change) { run.state.children = [] }
+    func remove(initiatedBy eventID: Int64) -> PendingChild? {
+        childIndex(ofEvent: eventID).map { run.state.children.remove(at: $0) }
+    }
+    func abandonAll() { for place in open.indices { run.state.children[place].parentClosePolicy = .abandon } }
+    func setAsksForSlot(_ asks: Bool, at place: Int) { run.state.children[place].asksForSlot = asks }
+
+    func didRecord(_ start: Temporal.ChildWorkflowExecutionStartedEventAttributes, eventID: Int64) {
+        guard let place = childIndex(ofEvent: start.initiatedEventID) else { return }
+        run.state.children[place].startedEventID = eventID
+        run.state.children[place].execution.runID = start.workflowExecution?.runID ?? ""
+    }
+
     /// Open children of one run.
     static let openChildCountMax = 2_000
 
-    func place(ofChild initiatedEventID: Int64) -> Int? {
-        // They are in the order of these events.
-        let place = state.children.partitioningIndex { $0.initiatedEventID >= initiatedEventID }
-        return place < state.children.count && state.children[place].initiatedEventID == initiatedEventID ? place : nil
+    func childIndex(ofEvent initiatedEventID: Int64) -> Int? {
+        // The children are in the order of these events.
+        let place = run.state.children.partitioningIndex { $0.initiatedEventID >= initiatedEventID }
+        return place < run.state.children.count && run.state.children[place].initiatedEventID == initiatedEventID
+            ? place : nil
     }
 
     func problem(in child: Temporal.StartChildWorkflowExecutionCommandAttributes, openCount: Int) -> CommandProblem? {
@@ -23,28 +47,29 @@ extension Execution {
         return nil
     }
 
-    /// Has the child begin once the commands of the workflow task are all in the history.
-    func startChild(
+    /// The child begins once all commands of the workflow task are in the history.
+    func start(
         _ asked: Temporal.StartChildWorkflowExecutionCommandAttributes, _ completedID: Int64, _ metadata: [UInt8],
         _ change: borrowing Change
     ) {
         var child = asked
-        if child.taskQueue?.name.isEmpty ?? true { child.taskQueue = request.taskQueue }
+        if child.taskQueue?.name.isEmpty ?? true { child.taskQueue = run.request.taskQueue }
         child.taskQueue = Temporal.TaskQueue(name: child.taskQueue?.name ?? "", kind: .normal)
         let runTimeout = shorter(child.workflowRunTimeout.milliseconds, child.workflowExecutionTimeout.milliseconds)
         child.workflowRunTimeout = Temporal.Duration(milliseconds: runTimeout)
         child.workflowTaskTimeout = Temporal.Duration(
-            milliseconds: Self.workflowTaskTimeout(child.workflowTaskTimeout.milliseconds, runTimeout: runTimeout))
+            milliseconds: WorkflowTaskPart.boundedTaskTimeout(
+                child.workflowTaskTimeout.milliseconds, runTimeout: runTimeout))
         if child.parentClosePolicy == .unspecified { child.parentClosePolicy = .terminate }
         if !change.rules.obeysAllFields { child.versioningOverride = [] }
         if change.rules.recordsDetails {
             if child.workflowIDReusePolicy == .unspecified { child.workflowIDReusePolicy = .allowDuplicate }
-            child.searchAttributes?.clean(attributeTypes, change.rules)
+            child.searchAttributes?.clean(run.attributeTypes, change.rules)
         }
-        let initiatedID = append(
+        let initiatedID = run.append(
             .startChildWorkflowExecutionInitiatedEventAttributes(
                 Temporal.StartChildWorkflowExecutionInitiatedEventAttributes(
-                    namespace: namespace, workflowID: child.workflowID, workflowType: child.workflowType,
+                    namespace: run.namespace, workflowID: child.workflowID, workflowType: child.workflowType,
                     taskQueue: child.taskQueue, input: child.input,
                     workflowExecutionTimeout: child.workflowExecutionTimeout,
                     workflowRunTimeout: child.workflowRunTimeout, workflowTaskTimeout: child.workflowTaskTimeout,
@@ -54,11 +79,12 @@ extension Execution {
                     memo: child.memo, searchAttributes: child.searchAttributes, inheritBuildID: child.inheritBuildID,
                     priority: child.priority, versioningOverride: child.versioningOverride)),
             change, userMetadata: metadata)
-        state.children.append(
+        invariant(open.last?.initiatedEventID ?? 0 < initiatedID, "children are in the order of their events")
+        run.state.children.append(
             PendingChild(
                 initiatedEventID: initiatedID, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
                 workflowType: child.workflowType?.name ?? "", parentClosePolicy: child.parentClosePolicy))
-        send(
+        run.outbox.send(
             OutgoingMessage(
                 initiatedEventID: initiatedID, userMetadata: metadata,
                 content: .startChild(child)))
@@ -71,56 +97,46 @@ extension Execution {
         }
     }
 
-    /// Says which functions the children are runs of that are about to begin.
-    func nameFunctions(_ functions: [ChildFunction]) {
-        guard !functions.isEmpty else { return }
-        for place in state.outbox.indices where state.outbox[place].function == nil {
-            guard case .startChild(let child)? = state.outbox[place].content,
-                child.taskQueue?.name == Self.functionQueue
-            else { continue }
-            state.outbox[place].function = functions.first { $0.type == child.workflowType?.name }?.state
-        }
-    }
-
     // MARK: - The parent's side
 
-    func childStarted(
+    func didStart(
         _ runID: String, _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64,
         _ change: inout Change
     ) {
-        guard isRunning, let place = place(ofChild: initiatedID) else { return }
-        state.children[place].execution.runID = runID
-        record(
+        guard run.isRunning, let place = childIndex(ofEvent: initiatedID) else { return }
+        run.state.children[place].execution.runID = runID
+        run.record(
             [
                 .childWorkflowExecutionStartedEventAttributes(
                     Temporal.ChildWorkflowExecutionStartedEventAttributes(
-                        namespace: namespace, initiatedEventID: initiatedID,
-                        workflowExecution: state.children[place].execution, workflowType: child.workflowType,
+                        namespace: run.namespace, initiatedEventID: initiatedID,
+                        workflowExecution: run.state.children[place].execution, workflowType: child.workflowType,
                         header: child.header))
             ], &change)
     }
 
     /// A child that is reset ends twice. Only the first end counts.
-    func childEnded(_ end: Temporal.HistoryEvent.Attributes, _ change: inout Change) {
-        guard isRunning, let initiatedID = end.endedChild, place(ofChild: initiatedID) != nil,
-            !state.bufferedEvents.contains(where: { $0.attributes?.endedChild == initiatedID })
+    func didEnd(_ end: Temporal.HistoryEvent.Attributes, _ change: inout Change) {
+        guard run.isRunning, let initiatedID = end.endedChild, childIndex(ofEvent: initiatedID) != nil,
+            !run.state.bufferedEvents.contains(where: { $0.attributes?.endedChild == initiatedID })
         else { return }
-        record([end], &change)
+        run.record([end], &change)
     }
 
     // MARK: - The end of a run
 
     /// The parent hears of the end of the last run of a chain, the children of that of their parent.
     func notifyParentAndChildren(_ end: Temporal.HistoryEvent.Attributes) {
-        for child in state.children where child.parentClosePolicy != .abandon && !child.execution.runID.isEmpty {
-            send(
+        for child in run.state.children where child.parentClosePolicy != .abandon && !child.execution.runID.isEmpty {
+            run.outbox.send(
                 OutgoingMessage(
                     content: .parentClosed(ParentClosed(child: child.execution, policy: child.parentClosePolicy))))
         }
-        guard successor == nil, let parent = state.parent, let event = childEnd(end, parent.initiatedEventID) else {
+        guard run.successor == nil, let parent = run.state.parent, let event = childEnd(end, parent.initiatedEventID)
+        else {
             return
         }
-        send(
+        run.outbox.send(
             OutgoingMessage(
                 content: .childEnd(
                     ChildEnd(
@@ -128,40 +144,50 @@ extension Execution {
                 )))
     }
 
-    /// What the history of the parent says of it.
+    /// The event by which the parent's history reports this end.
     func childEnd(
         _ end: Temporal.HistoryEvent.Attributes, _ initiatedID: Int64
     ) -> Temporal.HistoryEvent.Attributes? {
-        let child = execution
-        let type = request.workflowType
+        let child = run.execution
+        let type = run.request.workflowType
         switch end {
         case .workflowExecutionCompletedEventAttributes(let end):
             return .childWorkflowExecutionCompletedEventAttributes(
                 .init(
-                    result: end.result, namespace: namespace, workflowExecution: child, workflowType: type,
+                    result: end.result, namespace: run.namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         case .workflowExecutionFailedEventAttributes(let end):
             return .childWorkflowExecutionFailedEventAttributes(
                 .init(
-                    failure: end.failure, namespace: namespace, workflowExecution: child, workflowType: type,
+                    failure: end.failure, namespace: run.namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID, retryState: end.retryState))
         case .workflowExecutionCanceledEventAttributes(let end):
             return .childWorkflowExecutionCanceledEventAttributes(
                 .init(
-                    details: end.details, namespace: namespace, workflowExecution: child, workflowType: type,
+                    details: end.details, namespace: run.namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         case .workflowExecutionTimedOutEventAttributes(let end):
             return .childWorkflowExecutionTimedOutEventAttributes(
                 .init(
-                    namespace: namespace, workflowExecution: child, workflowType: type,
+                    namespace: run.namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID, retryState: end.retryState))
         case .workflowExecutionTerminatedEventAttributes:
             return .childWorkflowExecutionTerminatedEventAttributes(
                 .init(
-                    namespace: namespace, workflowExecution: child, workflowType: type,
+                    namespace: run.namespace, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         default: return nil
         }
+    }
+
+    /// Sends this run the message that its child would have sent, had it been terminated. An entry of the new cluster delivers it.
+    package func reportLoss(of child: PendingChild, in namespace: String) {
+        let end = Temporal.HistoryEvent.Attributes.childWorkflowExecutionTerminatedEventAttributes(
+            .init(
+                namespace: namespace, workflowExecution: child.execution, workflowType: .init(name: child.workflowType),
+                initiatedEventID: child.initiatedEventID))
+        let event = Temporal.HistoryEvent(eventType: end.eventType, attributes: end)
+        run.outbox.send(OutgoingMessage(content: .childEnd(ChildEnd(run: run.id.index, event: event))))
     }
 }
 

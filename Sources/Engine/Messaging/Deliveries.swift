@@ -1,41 +1,44 @@
 import RaftoralTemporalMessages
 
-/// What runs tell each other. A message stands in the state of its sender until the entry of the log that delivers it: in the
+extension ExecutionMachine { package var deliveries: Deliveries { Deliveries(engine: self) } }
+
+/// Delivers the messages between runs. A message stays in the state of its sender until the entry that delivers it: in the
 /// same step the receiver has it and the sender has lost it, so that it arrives once.
-extension ExecutionMachine {
-    /// As many messages as one entry delivers; the leader has others follow at once. An entry takes no longer than that, however
+package struct Deliveries {
+    let engine: ExecutionMachine
+
+    /// Messages that one entry delivers; the leader proposes further entries at once. So an entry stays short, however
     /// many children a workflow has.
     static let deliveryCountMax = 256
 
     func deliver(_ change: inout Change) {
         var left = Self.deliveryCountMax
         while left > 0, let index = change.senders.popFirst() {
-            guard let sender = cache[index], let message = sender.state.outbox.first else { continue }
+            guard let sender = engine.cache[index], let message = sender.state.outbox.first else { continue }
             // The caller of a Nexus operation may be in another namespace. Its own entry delivers its messages.
-            if sender.space !== scope { continue }
+            if sender.space !== engine.scope { continue }
             // An entry begins one run at most, which is known by the entry's index.
-            if case .startChild = message.content, cache[change.index] != nil { continue }
+            if case .startChild = message.content, engine.cache[change.index] != nil { continue }
             if sender.state.outboxMilliseconds > change.now { continue }
-            if rules.readsStore, let content = message.content,
-                !sender.names(for: content).allSatisfy(change.receivers.contains)
+            if engine.rules.readsStore, let content = message.content,
+                !sender.outbox.names(for: content).allSatisfy(change.receivers.contains)
             {
                 continue
             }
             if mustWait(message, of: sender) {
-                update(sender, &change) { $0.putOffMessages($1) }
+                engine.update(sender, &change) { $0.outbox.postpone($1) }
                 continue
             }
             if let id = idToLookUp(for: message) {
-                guard let former = change.former, rules.isSame(former.workflowID, id),
-                    former.knownIndex >= newestForgotten
+                guard let former = change.former, engine.rules.isSame(former.workflowID, id),
+                    former.knownIndex >= engine.newestForgotten
                 else {
                     continue
                 }
             }
             left -= 1
-            update(sender, &change) { run, _ in
-                run.removeFirstMessage()
-                return .done
+            engine.update(sender, &change) { run, _ in
+                run.outbox.removeFirst()
             }
             deliver(message, from: sender, &change)
         }
@@ -44,13 +47,14 @@ extension ExecutionMachine {
     /// A signal waits for the end of a protected task.
     private func mustWait(_ message: OutgoingMessage, of sender: Execution) -> Bool {
         guard case .signal(let signal) = message.content else { return false }
-        return receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.isTaskProtected == true
+        return receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender)?.workflowTask.isProtected
+            == true
     }
 
     /// Below level 7: the workflow id of a child that waits until an entry says which run the id had last.
-    public func idToLookUp(for message: OutgoingMessage) -> String? {
+    package func idToLookUp(for message: OutgoingMessage) -> String? {
         guard case .startChild(let child)? = message.content,
-            needsFormerRun(child.workflowID, child.workflowIDReusePolicy)
+            engine.starts.needsFormerRun(child.workflowID, child.workflowIDReusePolicy)
         else { return nil }
         return child.workflowID
     }
@@ -63,15 +67,14 @@ extension ExecutionMachine {
         case .signal(let signal): deliver(signal, message, from: sender, &change)
         case .cancel(let cancel): deliver(cancel, message, from: sender, &change)
         case .childEnd(let end):
-            guard let parent = lookUp(.index(end.run)), let attributes = end.event.attributes else { return }
-            update(parent, &change) { run, change in
-                run.childEnded(attributes, &change)
-                return .done
+            guard let parent = engine.lookUp(.index(end.run)), let attributes = end.event.attributes else { return }
+            engine.update(parent, &change) { run, change in
+                run.children.didEnd(attributes, &change)
             }
         case .parentClosed(let closed): deliver(closed, from: sender, &change)
         case .completion(let completion): deliver(completion, from: sender, &change)
         case .loan(let loan): deliver(loan, from: sender, &change)
-        case .adoption(let adoption): deliver(adoption, from: sender, &change)
+        case .adoption(let adoption): engine.resets.deliver(adoption, from: sender, &change)
         case nil: return
         }
     }
@@ -89,33 +92,32 @@ extension ExecutionMachine {
             report(
                 .startChildWorkflowExecutionFailedEventAttributes(
                     Temporal.StartChildWorkflowExecutionFailedEventAttributes(
-                        namespace: scope.name, workflowID: child.workflowID, workflowType: child.workflowType,
+                        namespace: engine.scope.name, workflowID: child.workflowID, workflowType: child.workflowType,
                         cause: cause, control: child.control, initiatedEventID: message.initiatedEventID)), to: parent,
                 &change)
         }
         guard isKnown(child.namespace) else { return refuse(.namespaceNotFound) }
         // After a reset nobody says any more which function it is.
-        let needsFunction = formerRuns?.takesStarts != true && child.taskQueue?.name == Execution.functionQueue
+        let needsFunction = engine.formerRuns?.takesStarts != true && child.taskQueue?.name == Execution.functionQueue
         if needsFunction, message.function == nil { return refuse(.unspecified) }
         var request = child.request
         request.requestID = "\(parent.state.runID)/\(message.initiatedEventID)"
         request.userMetadata = message.userMetadata
-        if request.priority.isEmpty || rules.obeysAllFields {
+        if request.priority.isEmpty || engine.rules.obeysAllFields {
             request.priority = Temporal.Priority.merge(request.priority, into: parent.request.priority)
         }
         let relation = ParentExecution(
             run: parent.id.index, initiatedEventID: message.initiatedEventID, execution: parent.execution,
-            root: parent.root, slots: parent.slotsForChildren)
+            root: parent.root, slots: parent.slot.slotsForChildren)
         let start = ExecutionCommand.Start(
             runID: parent.makeRunID("child \(message.initiatedEventID)", change), request: request, parent: relation,
             former: change.former, function: message.function)
-        do { _ = try versioning(for: start) } catch { return refuse(.invalidVersioningOverride) }
-        guard case .started(_, let runID, _, _)? = try? apply(start, &change) else {
+        do { _ = try engine.versioning(for: start) } catch { return refuse(.invalidVersioningOverride) }
+        guard case .started(_, let runID, _, _)? = try? engine.starts.apply(start, &change) else {
             return refuse(.workflowAlreadyExists)
         }
-        update(parent, &change) { run, change in
-            run.childStarted(runID, child, message.initiatedEventID, &change)
-            return .done
+        engine.update(parent, &change) { run, change in
+            run.children.didStart(runID, child, message.initiatedEventID, &change)
         }
     }
 
@@ -124,25 +126,24 @@ extension ExecutionMachine {
             return
         }
         if closed.policy == .requestCancel {
-            update(child, &change) { $0.requestCancel(.init(identity: Self.identity), &$1, from: parent.execution) }
+            engine.update(child, &change) {
+                $0.requestCancel(.init(identity: ExecutionMachine.identity), &$1, from: parent.execution)
+            }
         } else {
             let request = Temporal.TerminateWorkflowExecutionRequest(
-                reason: "by parent close policy", identity: Self.identity)
-            update(child, &change) { $0.terminate(request, &$1) }
+                reason: "by parent close policy", identity: ExecutionMachine.identity)
+            engine.update(child, &change) { $0.terminate(request, &$1) }
         }
     }
 
     /// No workflow reaches into another namespace.
-    private func isKnown(_ namespace: String) -> Bool { namespace.isEmpty || namespace.isExactly(scope.name) }
-
-    /// How the server calls itself in histories, as workers know it.
-    static let identity = "history-service"
+    private func isKnown(_ namespace: String) -> Bool { namespace.isEmpty || namespace.isExactly(engine.scope.name) }
 
     /// The run that continues with the chain in which `execution` is.
     private func current(_ execution: Temporal.WorkflowExecution?) -> Execution? {
-        guard let execution, let newest = lookUp(workflowID: execution.workflowID) else { return nil }
+        guard let execution, let newest = engine.lookUp(workflowID: execution.workflowID) else { return nil }
         if execution.runID.isEmpty || newest.state.firstRunID == execution.runID { return newest }
-        return lookUp(workflowID: execution.workflowID, runID: execution.runID)
+        return engine.lookUp(workflowID: execution.workflowID, runID: execution.runID)
     }
 
     // MARK: - Other workflows
@@ -151,8 +152,8 @@ extension ExecutionMachine {
     private func receiver(
         _ execution: Temporal.WorkflowExecution?, childOnly: Bool, of sender: Execution
     ) -> Execution? {
-        guard let execution, !rules.isSame(execution.workflowID, sender.request.workflowID) else { return nil }
-        guard childOnly else { return lookUp(workflowID: execution.workflowID, runID: execution.runID) }
+        guard let execution, !engine.rules.isSame(execution.workflowID, sender.request.workflowID) else { return nil }
+        guard childOnly else { return engine.lookUp(workflowID: execution.workflowID, runID: execution.runID) }
         return current(execution).flatMap { isParent(sender, of: $0) ? $0 : nil }
     }
 
@@ -167,21 +168,21 @@ extension ExecutionMachine {
                 .signalExternalWorkflowExecutionFailedEventAttributes(
                     Temporal.SignalExternalWorkflowExecutionFailedEventAttributes(
                         cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
-                        namespace: scope.name,
+                        namespace: engine.scope.name,
                         workflowExecution: signal.execution, initiatedEventID: message.initiatedEventID,
                         control: signal.control)), to: sender, &change)
         }
         let event = Temporal.WorkflowExecutionSignaledEventAttributes(
-            signalName: signal.signalName, input: signal.input, identity: Self.identity, header: signal.header,
+            signalName: signal.signalName, input: signal.input, identity: ExecutionMachine.identity,
+            header: signal.header,
             externalWorkflowExecution: sender.execution)
-        update(receiver, &change) { run, change in
+        engine.update(receiver, &change) { run, change in
             run.record([.workflowExecutionSignaledEventAttributes(event)], &change)
-            return .done
         }
         report(
             .externalWorkflowExecutionSignaledEventAttributes(
                 Temporal.ExternalWorkflowExecutionSignaledEventAttributes(
-                    initiatedEventID: message.initiatedEventID, namespace: scope.name,
+                    initiatedEventID: message.initiatedEventID, namespace: engine.scope.name,
                     workflowExecution: signal.execution, control: signal.control)), to: sender, &change)
     }
 
@@ -197,13 +198,14 @@ extension ExecutionMachine {
                 .requestCancelExternalWorkflowExecutionFailedEventAttributes(
                     Temporal.RequestCancelExternalWorkflowExecutionFailedEventAttributes(
                         cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
-                        namespace: scope.name,
+                        namespace: engine.scope.name,
                         workflowExecution: cancel.execution, initiatedEventID: message.initiatedEventID,
                         control: cancel.control)), to: sender, &change)
         }
         if receiver.isRunning {
-            let request = Temporal.RequestCancelWorkflowExecutionRequest(identity: Self.identity, reason: cancel.reason)
-            update(receiver, &change) {
+            let request = Temporal.RequestCancelWorkflowExecutionRequest(
+                identity: ExecutionMachine.identity, reason: cancel.reason)
+            engine.update(receiver, &change) {
                 $0.requestCancel(
                     request, &$1, from: sender.execution, initiatedEventID: message.initiatedEventID)
             }
@@ -211,24 +213,14 @@ extension ExecutionMachine {
         report(
             .externalWorkflowExecutionCancelRequestedEventAttributes(
                 Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes(
-                    initiatedEventID: message.initiatedEventID, namespace: scope.name,
+                    initiatedEventID: message.initiatedEventID, namespace: engine.scope.name,
                     workflowExecution: cancel.execution)), to: sender, &change)
     }
 
     private func report(_ event: Temporal.HistoryEvent.Attributes, to sender: Execution, _ change: inout Change) {
         guard sender.isRunning else { return }
-        update(sender, &change) { run, change in
+        engine.update(sender, &change) { run, change in
             run.record([event], &change)
-            return .done
         }
-    }
-}
-
-extension Execution {
-    /// Each wait is twice as long as the one before, so that many runs that wait for long cost few entries.
-    fileprivate func putOffMessages(_ change: borrowing Change) -> ExecutionResult {
-        state.outboxWaitMilliseconds = min(max(50, 2 * state.outboxWaitMilliseconds), 10_000)
-        state.outboxMilliseconds = change.now + state.outboxWaitMilliseconds
-        return .done
     }
 }

@@ -8,11 +8,11 @@ extension ExecutionCommand.Signal: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let found = try engine.find(request.workflowExecution)
-        if found.knowsSignal(request.requestID, engine.rules), !found.isRunning { return .done }
+        if found.signals.knows(request.requestID, engine.rules), !found.isRunning { return .done }
         let run = try engine.running(request.workflowExecution)
         try engine.requireSpace(change)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
-            try run.signal(request, &change)
+            try run.signals.receive(request, &change)
         }
     }
 }

@@ -1,8 +1,41 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// What comes from outside: signals, and the two ways to end a run.
-extension Execution {
+extension Execution { package var signals: SignalPart { SignalPart(run: self) } }
+
+/// The signals that a run receives, and the request ids by which it recognizes repeated ones.
+/// - State: `signalRequestIDs`, `signalMilliseconds`, `inheritedSignalCount`, `signalMemory`.
+package struct SignalPart: RunPart {
+    package let run: Execution
+
+    struct Memory {
+        var idByteCount = 0
+        /// The request ids as a set, once there are many.
+        var index: Set<UTF8Key>?
+    }
+
+    var idByteCount: Int { run.signalMemory.idByteCount }
+    /// The bytes of the ids count only from level 7 on.
+    var byteCount: Int {
+        run.state.signalRequestIDs.count * 60 + (run.state.signalMilliseconds.isEmpty ? 0 : idByteCount)
+    }
+
+    func didLoad() { for id in run.state.signalRequestIDs { run.signalMemory.idByteCount += id.utf8.count } }
+    func didClose(_ change: borrowing Change) { keepSignalIDs(last: recentSignalCount(change)) }
+
+    func passIDs(toSuccessor next: inout ExecutionState, _ change: borrowing Change) {
+        let count = recentSignalCount(change)
+        next.signalRequestIDs = run.state.signalRequestIDs.suffix(count)
+        next.signalMilliseconds = run.state.signalMilliseconds.suffix(count)
+        next.inheritedSignalCount = change.rules.keepsRecentSignals ? Int64(count) : 0
+    }
+
+    /// The new run finds the other ids in its history.
+    func passInheritedIDs(toReset next: inout ExecutionState) {
+        next.signalRequestIDs = Array(run.state.signalRequestIDs.prefix(Int(run.state.inheritedSignalCount)))
+        next.inheritedSignalCount = run.state.inheritedSignalCount
+    }
+
     /// Signals with request ids that one run receives.
     static let signalCountMax = 10_000
     /// Request ids of signals that a run knows, including those from the runs before it.
@@ -12,111 +45,72 @@ extension Execution {
     static let endedSignalCountMin = 16
 
     /// Each request id counts once.
-    func signal(
+    func receive(
         _ request: Temporal.SignalWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let isRemembered = !request.requestID.isEmpty && !change.injectedBugs.forgetsSignals
         if isRemembered {
-            if knowsSignal(request.requestID, change.rules) { return .done }
+            if knows(request.requestID, change.rules) { return .done }
             try requireRoomForSignalID(change)
         }
-        if isTaskProtected { throw .closing }
-        if isFunction, history.byteCount + request.input.count > change.limits.historyByteCountPerRunMax {
-            throw .invalid("the workflow's history has \(history.byteCount) bytes, and no space for the signal")
+        if run.workflowTask.isProtected { throw .closing }
+        if run.isFunction, run.history.byteCount + request.input.count > change.limits.historyByteCountPerRunMax {
+            throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the signal")
         }
-        if isRemembered { remember(signal: request.requestID, change) }
-        record([.workflowExecutionSignaledEventAttributes(request.attributes)], links: request.links, &change)
+        if isRemembered { remember(request.requestID, change) }
+        run.record([.workflowExecutionSignaledEventAttributes(request.attributes)], links: request.links, &change)
         return .done
     }
 
     // MARK: - Request ids
 
-    public func knowsSignal(_ requestID: String, _ rules: Rules) -> Bool {
-        guard rules.comparesBytes, state.signalRequestIDs.count > 64 else {
-            return state.signalRequestIDs.contains { rules.isSame($0, requestID) }
+    package func knows(_ requestID: String, _ rules: Rules) -> Bool {
+        guard rules.comparesBytes, run.state.signalRequestIDs.count > 64 else {
+            return run.state.signalRequestIDs.contains { rules.isSame($0, requestID) }
         }
-        if signalIndex == nil { signalIndex = Set(state.signalRequestIDs.map(UTF8Key.init)) }
-        return signalIndex?.contains(UTF8Key(requestID)) ?? false
+        if run.signalMemory.index == nil { run.signalMemory.index = Set(run.state.signalRequestIDs.map(UTF8Key.init)) }
+        return run.signalMemory.index?.contains(UTF8Key(requestID)) ?? false
     }
 
-    func remember(signal requestID: String, _ change: borrowing Change) {
+    func remember(_ requestID: String, _ change: borrowing Change) {
         guard !requestID.isEmpty else { return }
-        state.signalRequestIDs.append(requestID)
-        signalIndex?.insert(UTF8Key(requestID))
-        signalIDByteCount += requestID.utf8.count
-        if change.rules.keepsRecentSignals { state.signalMilliseconds.append(change.now) }
+        run.state.signalRequestIDs.append(requestID)
+        run.signalMemory.index?.insert(UTF8Key(requestID))
+        run.signalMemory.idByteCount += requestID.utf8.count
+        if change.rules.keepsRecentSignals { run.state.signalMilliseconds.append(change.now) }
     }
 
     private func requireRoomForSignalID(_ change: borrowing Change) throws(ExecutionRejection) {
-        guard state.signalRequestIDs.count - Int(state.inheritedSignalCount) < Self.signalCountMax else {
+        guard run.state.ownSignalCount < Self.signalCountMax else {
             throw .invalid("the workflow has got \(Self.signalCountMax) signals, which is all that it may get")
         }
-        var isFull: Bool { signalIDByteCount + 60 * state.signalRequestIDs.count > Self.signalIDByteCountMax }
+        var isFull: Bool {
+            run.signalMemory.idByteCount + 60 * run.state.signalRequestIDs.count > Self.signalIDByteCountMax
+        }
         guard change.rules.keepsRecentSignals, isFull else { return }
-        let oldCount = min(Int(state.inheritedSignalCount), state.signalRequestIDs.count - recentSignalCount(change))
-        if oldCount > 0 { keepSignalIDs(last: state.signalRequestIDs.count - oldCount) }
+        let oldCount = min(
+            Int(run.state.inheritedSignalCount), run.state.signalRequestIDs.count - recentSignalCount(change))
+        if oldCount > 0 { keepSignalIDs(last: run.state.signalRequestIDs.count - oldCount) }
         if isFull { throw .exhausted("the workflow has got too many signals in the last minute: try again later") }
     }
 
-    /// Of the last signals whose senders may still repeat them. Only the last ids have times: those from level 7 on.
+    /// The number of recent signals, whose senders may still repeat them. Only ids from level 7 on have times.
     func recentSignalCount(_ change: borrowing Change) -> Int {
         let oldest = change.now &- Int64(change.limits.rememberedRequestMilliseconds)
-        let times = state.signalMilliseconds
+        let times = run.state.signalMilliseconds
         let recent =
             change.injectedBugs.forgetsSignalsOfEarlierRuns ? 0 : times.count - times.partitioningIndex { $0 >= oldest }
-        return min(state.signalRequestIDs.count, max(recent, Self.endedSignalCountMin))
+        return min(run.state.signalRequestIDs.count, max(recent, Self.endedSignalCountMin))
     }
 
     func keepSignalIDs(last count: Int) {
-        let droppedCount = state.signalRequestIDs.count - count
-        signalIndex = nil
+        let droppedCount = run.state.signalRequestIDs.count - count
+        run.signalMemory.index = nil
         guard droppedCount > 0 else { return }
-        state.inheritedSignalCount = max(0, state.inheritedSignalCount - Int64(droppedCount))
-        state.signalRequestIDs = Array(state.signalRequestIDs.suffix(count))
-        state.signalMilliseconds = Array(state.signalMilliseconds.suffix(count))
-        signalIDByteCount = state.signalRequestIDs.reduce(0) { $0 + $1.utf8.count }
-    }
-
-    // MARK: - Ends
-
-    /// A second request changes nothing.
-    func requestCancel(
-        _ request: Temporal.RequestCancelWorkflowExecutionRequest, _ change: inout Change,
-        from other: Temporal.WorkflowExecution? = nil, initiatedEventID: Int64 = 0
-    ) -> ExecutionResult {
-        guard !state.isCancelRequested else { return .done }
-        state.isCancelRequested = true
-        // A Swift workflow that has not begun has nothing to undo.
-        if isFunction, state.firstTaskMilliseconds > change.now {
-            close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
-            return .done
-        }
-        endBackoff(change)
-        record(
-            [
-                .workflowExecutionCancelRequestedEventAttributes(
-                    Temporal.WorkflowExecutionCancelRequestedEventAttributes(
-                        cause: request.reason, externalInitiatedEventID: initiatedEventID,
-                        externalWorkflowExecution: other,
-                        identity: request.identity))
-            ], links: request.links, &change)
-        // A run that waits for a limit has not begun either.
-        if waitsForLimit, change.rules.cancelsWaitingRuns {
-            close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
-        }
-        return .done
-    }
-
-    func terminate(
-        _ request: Temporal.TerminateWorkflowExecutionRequest, _ change: inout Change
-    ) -> ExecutionResult {
-        closeForcibly(
-            .terminated,
-            .workflowExecutionTerminatedEventAttributes(
-                Temporal.WorkflowExecutionTerminatedEventAttributes(
-                    reason: request.reason, details: request.details, identity: request.identity)),
-            links: request.links, &change)
-        return .done
+        run.state.inheritedSignalCount = max(0, run.state.inheritedSignalCount - Int64(droppedCount))
+        run.state.signalRequestIDs = Array(run.state.signalRequestIDs.suffix(count))
+        run.state.signalMilliseconds = Array(run.state.signalMilliseconds.suffix(count))
+        run.signalMemory.idByteCount = run.state.signalRequestIDs.reduce(0) { $0 + $1.utf8.count }
     }
 }
 
@@ -125,4 +119,8 @@ extension Temporal.SignalWorkflowExecutionRequest {
         Temporal.WorkflowExecutionSignaledEventAttributes(
             signalName: signalName, input: input, identity: identity, header: header, requestID: requestID)
     }
+}
+
+extension ExecutionState {
+    var ownSignalCount: Int { signalRequestIDs.count - Int(inheritedSignalCount) }
 }

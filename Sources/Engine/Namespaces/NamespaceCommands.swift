@@ -22,6 +22,15 @@ extension ExecutionCommand.UpdateNamespace: EngineCommand {
     }
 }
 
+extension ExecutionCommand.SearchAttributes: EngineCommand {
+    static let requiredLevel = Rules.anyLevel
+    var runTarget: Target { .none }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.applyToComponent(.searchAttributes(self), change)
+    }
+}
+
 extension ExecutionCommand.DeleteNamespace: EngineCommand {
     static let requiredLevel = Rules.anyLevel
     var runTarget: Target { .none }
@@ -29,16 +38,18 @@ extension ExecutionCommand.DeleteNamespace: EngineCommand {
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
+        guard engine.scope !== engine.namespaces.standard else {
+            throw .precondition("the namespace 'default' cannot be deleted")
+        }
+        guard self.id == engine.scope.record.id else { throw .namespaceNotFound(engine.scope.name) }
+        try engine.endpoints.requireNoTarget(in: engine.scope)
+        engine.namespaces.remove(engine.scope)
+        engine.scheduler?.didDelete(engine.scope)
+        engine.deploymentChanges.deletedNamespaces.append(engine.scope.number)
+        engine.runningCount -= engine.scope.runningCount
+        let functions = engine.cache.unorderedRuns.filter { $0.space === engine.scope && $0.isFunction && $0.isRunning }
+        engine.functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }
+        change.effects.append(.namespaceDeleted(engine.scope.number))
         return .done
-    }
-}
-
-extension ExecutionCommand.SearchAttributes: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { .none }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.applyToComponent(.searchAttributes(self), change)
     }
 }

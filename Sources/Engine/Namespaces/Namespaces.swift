@@ -14,9 +14,9 @@ public final class Namespace {
     var newestEndMilliseconds: Int64 = 0
 
     package internal(set) var slotCounts = SlotCounts()
-    /// Nil: it has none, and no pinned runs.
+    /// Nil while the namespace has no deployments and no pinned runs.
     package internal(set) var deployments: Deployments?
-    /// Of `record.queues`.
+    /// Cached size of `record.queues`.
     var settingsByteCount = 0
 
     init(_ record: NamespaceRecord) { self.record = record }
@@ -50,7 +50,7 @@ public final class Namespaces {
     private var byName: [UTF8Key: Namespace] = [:]
     private var byNumber: [Namespace.Number: Namespace] = [:]
     private(set) var highestNumber: Namespace.Number = 0
-    /// Since the store was last given them.
+    /// The namespaces that have changed since the last batch.
     var changed: Set<Namespace.Number> = []
     /// False saves the leader from looking for limits whose runs are being counted. Not replicated.
     package var mayBeCounting = true
@@ -163,7 +163,7 @@ public final class Namespaces {
 }
 
 extension ExecutionMachine {
-    /// Of the namespace of the entry that is being applied.
+    /// The search attributes of the namespace of the entry that is being applied.
     public var searchAttributes: SearchAttributeTypes {
         get { scope.record.searchAttributes }
         set {
@@ -176,32 +176,6 @@ extension ExecutionMachine {
         namespace !== namespaces.standard && (try? endpoints.requireNoTarget(in: namespace)) != nil
     }
 
-    func apply(_ deletion: ExecutionCommand.DeleteNamespace, _ change: inout Change) throws(ExecutionRejection) {
-        guard scope !== namespaces.standard else { throw .precondition("the namespace 'default' cannot be deleted") }
-        guard deletion.id == scope.record.id else { throw .namespaceNotFound(scope.name) }
-        try endpoints.requireNoTarget(in: scope)
-        namespaces.remove(scope)
-        scheduler?.didDelete(scope)
-        deploymentChanges.deletedNamespaces.append(scope.number)
-        runningCount -= scope.runningCount
-        let functions = cache.unorderedRuns.filter { $0.space === scope && $0.isFunction && $0.isRunning }
-        functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }
-        change.effects.append(.namespaceDeleted(scope.number))
-    }
-
-    /// The run is terminated first, so that its parent and its children hear of its end.
-    func apply(_ deletion: ExecutionCommand.Delete, _ change: inout Change) throws(ExecutionRejection) {
-        update(try find(deletion.execution), &change) { run, change in
-            if run.isRunning {
-                _ = run.terminate(.init(reason: "Delete workflow execution", identity: Self.identity), &change)
-            }
-            run.state.isDeleted = true
-            run.shortenLingering(change)
-            run.state.operations = []
-            return .done
-        }
-    }
-
     /// Whether entries and callers can find the run at this time. One that has messages for others stays until they are delivered.
     package func exists(_ run: Execution, at milliseconds: Int64) -> Bool {
         exists(run, in: run.space, at: milliseconds)
@@ -211,7 +185,7 @@ extension ExecutionMachine {
         guard let namespace, !namespace.isDeleted else { return false }
         if run.isRunning { return true }
         let isRetained = !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
-        return isRetained || !run.state.outbox.isEmpty || run.state.hasOpenCalls || run.state.keepsSlots
+        return isRetained || run.state.hasWorkAfterEnd
     }
 
     /// When the leader has to propose an entry, if only to tell the time: on an idle cluster nothing else may come.

@@ -1,31 +1,39 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// Completion callbacks. They belong to the chain of runs, and its last run triggers them. A callback to this cluster is a message
-// like any other: the entry that ends the caller's operation also marks the callback as done, so the result arrives once.
-extension Execution {
+extension Execution { package var callbacks: CallbackPart { CallbackPart(run: self) } }
+
+/// Completion callbacks. They belong to the chain of runs, and its last run triggers them. A callback to this cluster is a message
+/// like any other: the entry that ends the caller's operation also marks the callback as done, so the result arrives once.
+/// - State: `callbacks`.
+package struct CallbackPart: RunPart {
+    package let run: Execution
+
+    package var all: [PendingCallback] { run.state.callbacks }
+    var byteCount: Int { all.isEmpty ? 0 : all.count * 500 + callbackByteCount }
+
     /// Completion callbacks of one workflow.
     static let callbackCountMax = 2_000
     /// The URLs, headers and links of all completion callbacks of one workflow.
     static let callbackByteCountMax = 2 << 20
 
-    var callbackByteCount: Int { state.callbacks.reduce(0) { $0 + Int($1.byteCount) } }
+    var callbackByteCount: Int { run.state.callbacks.reduce(0) { $0 + Int($1.byteCount) } }
 
     func requireRoom(for added: [Temporal.Callback]) throws(ExecutionRejection) {
-        let callbacks = added + unacceptedCallbacks
+        let callbacks = added + run.updates.unacceptedCallbacks
         guard
-            state.callbacks.count + callbacks.count > Self.callbackCountMax
+            run.state.callbacks.count + callbacks.count > Self.callbackCountMax
                 || callbackByteCount + callbacks.byteCount > Self.callbackByteCountMax
         else { return }
         throw .precondition(
             "cannot attach more than \(Self.callbackCountMax) callbacks of \(Self.callbackByteCountMax) bytes together to "
-                + "\(kind.noun) '\(request.workflowID)': start another one")
+                + "\(run.kind.noun) '\(run.request.workflowID)': start another one")
     }
 
     func register(_ callbacks: [Temporal.Callback], requestID: String, isAttached: Bool, _ change: borrowing Change) {
         for callback in callbacks {
             let token = callback.isOfCluster ? callback.nexus?.header[NexusEndpoints.callbackTokenHeader] : nil
-            state.callbacks.append(
+            run.state.callbacks.append(
                 PendingCallback(
                     callback: callback, requestID: requestID, registeredMilliseconds: change.now, state: .standby,
                     attempts: NexusAttempts(), caller: change.endpoints?.reference(in: token ?? ""),
@@ -33,9 +41,20 @@ extension Execution {
         }
     }
 
-    /// For the run that takes the place of this one.
-    var inheritedCallbacks: [PendingCallback] {
-        state.callbacks.filter { $0.updateID.isEmpty || $0.state == .standby }.map { callback in
+    func pass(toSuccessor next: inout ExecutionState) {
+        next.callbacks = all.filter { $0.updateID.isEmpty && $0.state == .standby }
+    }
+
+    /// Hides the callbacks while `close` ends the run, because the new run of a reset has them.
+    func withoutTriggering(_ close: () -> ExecutionResult) -> ExecutionResult {
+        let callbacks = all
+        run.state.callbacks = []
+        defer { run.state.callbacks = callbacks }
+        return close()
+    }
+
+    func pass(toReset next: inout ExecutionState) {
+        next.callbacks = all.filter { $0.updateID.isEmpty || $0.state == .standby }.map { callback in
             var callback = callback
             (callback.state, callback.attempts, callback.isDismissed) = (.standby, NexusAttempts(), false)
             return callback
@@ -45,22 +64,26 @@ extension Execution {
     // MARK: - The end
 
     /// The run ends. A successor takes the callbacks along, unless it is the next run of a cron schedule.
-    func triggerCallbacks(_ change: borrowing Change) {
-        if let successor, successor.initiator != .cronSchedule || !change.rules.callsBackBeforeCron { return }
-        for place in state.callbacks.indices where state.callbacks[place].state == .standby {
-            trigger(callbackAt: place, outcome: nil, change)
+    func didClose(_ change: borrowing Change) {
+        guard !all.isEmpty else { return }
+        trigger(of: nil, change)
+        if let successor = run.successor, successor.initiator != .cronSchedule || !change.rules.callsBackBeforeCron {
+            return
+        }
+        for place in run.state.callbacks.indices where run.state.callbacks[place].state == .standby {
+            trigger(at: place, outcome: nil, change)
         }
     }
 
     /// - Parameter outcome: nil for the end of this run.
-    func trigger(callbackAt place: Int, outcome: NexusOutcome?, _ change: borrowing Change) {
-        state.callbacks[place].state = .scheduled
-        state.callbacks[place].attempts.dueMilliseconds = change.now
-        guard state.callbacks[place].callback.isOfCluster else { return }
-        guard let caller = state.callbacks[place].caller else {
-            return state.callbacks[place].end(problem: "the callback has no token of this cluster", at: change.now)
+    func trigger(at place: Int, outcome: NexusOutcome?, _ change: borrowing Change) {
+        run.state.callbacks[place].state = .scheduled
+        run.state.callbacks[place].attempts.dueMilliseconds = change.now
+        guard run.state.callbacks[place].callback.isOfCluster else { return }
+        guard let caller = run.state.callbacks[place].caller else {
+            return run.state.callbacks[place].end(problem: "the callback has no token of this cluster", at: change.now)
         }
-        send(
+        run.outbox.send(
             OutgoingMessage(
                 content: .completion(OperationCompletion(callbackPlace: Int32(place), caller: caller, outcome: outcome))
             ))
@@ -69,39 +92,40 @@ extension Execution {
     /// Precondition: the callback is triggered.
     package func outcome(for callback: PendingCallback) -> NexusOutcome {
         guard callback.updateID.isEmpty else { return updateOutcome(for: callback) }
-        var outcome = NexusOutcome(end: history.event(history.count)?.attributes)
+        var outcome = NexusOutcome(end: run.history.event(run.history.count)?.attributes)
         let reference: Temporal.Link.WorkflowEvent.Reference =
-            state.attachedRequests.contains { $0.requestID.isExactly(callback.requestID) }
+            run.state.attachedRequests.contains { $0.requestID.isExactly(callback.requestID) }
             ? .requestIDRef(.init(requestID: callback.requestID, eventType: .workflowExecutionOptionsUpdated))
             : .eventRef(.init(eventID: 1, eventType: .workflowExecutionStarted))
         outcome.token = callback.operationToken
         let origin: Temporal.Link =
-            kind == .activity
-            ? .init(variant: .activity(.init(namespace: namespace, activityID: request.workflowID, runID: state.runID)))
-            : link(reference)
-        (outcome.links, outcome.startedMilliseconds) = ([origin.encoded()], state.startedMilliseconds)
+            run.kind == .activity
+            ? .init(
+                variant: .activity(
+                    .init(namespace: run.namespace, activityID: run.request.workflowID, runID: run.state.runID)))
+            : run.link(reference)
+        (outcome.links, outcome.startedMilliseconds) = ([origin.encoded()], run.state.startedMilliseconds)
         return outcome
     }
 
-    /// Of the callers that the entry which ends this run informs. Further entries inform the others.
+    /// The entry that ends this run informs these callers. Further entries inform the others.
     var callersOfEnd: [RunName] {
-        state.callbacks.prefix(Self.immediateCallbackCountMax).compactMap { $0.caller?.name }
+        all.isEmpty ? [] : all.prefix(Self.immediateCallbackCountMax).compactMap { $0.caller?.name }
     }
 
     /// Completion callbacks that the log entry delivers which ends their workflow. The next entries deliver the others.
     private static let immediateCallbackCountMax = 16
 }
 
-extension ExecutionMachine {
+extension Deliveries {
     func deliver(_ completion: OperationCompletion, from sender: Execution, _ change: inout Change) {
         let place = Int(completion.callbackPlace)
         guard sender.state.callbacks.indices.contains(place) else { return }
-        let outcome = completion.outcome ?? sender.outcome(for: sender.state.callbacks[place])
-        let isTaken = complete(completion.caller, with: outcome, &change)
-        update(sender, &change) { run, change in
+        let outcome = completion.outcome ?? sender.callbacks.outcome(for: sender.state.callbacks[place])
+        let isTaken = engine.complete(completion.caller, with: outcome, &change)
+        engine.update(sender, &change) { run, change in
             run.state.callbacks[place].end(
                 problem: isTaken ? nil : "operation not found: it is over, or its caller is", at: change.now)
-            return .done
         }
     }
 }
@@ -122,7 +146,7 @@ extension Temporal.Callback {
 extension [Temporal.Callback] {
     var byteCount: Int { reduce(0) { $0 + 8 + $1.encoded().count } }
 
-    /// As events and the state have them.
+    /// Events and the state have the names of headers in lower case.
     package var withLowerCaseHeaders: Self {
         map { callback in
             var lower = callback
@@ -148,10 +172,10 @@ extension Validation {
     }
 
     package static func callbacks(_ callbacks: [Temporal.Callback]) -> String? {
-        guard callbacks.count <= Execution.callbackCountMax, callbacks.byteCount <= Execution.callbackByteCountMax
+        guard callbacks.count <= CallbackPart.callbackCountMax, callbacks.byteCount <= CallbackPart.callbackByteCountMax
         else {
             return
-                "at most \(Execution.callbackCountMax) callbacks of \(Execution.callbackByteCountMax) bytes together are allowed"
+                "at most \(CallbackPart.callbackCountMax) callbacks of \(CallbackPart.callbackByteCountMax) bytes together are allowed"
         }
         for callback in callbacks {
             guard let nexus = callback.nexus else { return "a completion callback has no URL" }

@@ -2,46 +2,57 @@ import RaftoralTemporalMessages
 
 // A run that has ended keeps the operations that it has asked to cancel, until their handlers have heard of it. It adds no events
 // for them, and starts none: of an operation that has not started, it only awaits the answer to an attempt that may be under way.
-extension Execution {
+extension OperationPart {
     /// For how long a workflow that has ended tries to deliver its requests to cancel Nexus operations.
     static let lastCancellationMillisecondsMax: Int64 = 86_400_000
     /// For how long a workflow that has ended waits to hear that an operation has started which it has asked to cancel.
     static let lastStartMillisecondsMax: Int64 = 30_000
 
     /// The run ends. After a reset, its operations are those of the new run.
-    func keepCancellations(_ change: borrowing Change) {
-        let keeps = change.rules.cancelsOperationsAfterEnd && kind == .workflow && state.resetRun == 0
-        state.operations.removeAll { !keeps || !$0.owesCancellation }
+    func didClose(_ change: borrowing Change) {
+        guard !open.isEmpty else { return }
+        let keeps = change.rules.cancelsOperationsAfterEnd && run.kind == .workflow && run.state.resetRun == 0
+        run.state.operations.removeAll { !keeps || !$0.owesCancellation }
         // The timeouts would shorten the attempts, and nobody waits for the result any more.
-        for place in state.operations.indices {
-            state.operations[place].scheduled.scheduleToCloseTimeout = nil
-            state.operations[place].scheduled.scheduleToStartTimeout = nil
-            state.operations[place].scheduled.startToCloseTimeout = nil
+        for place in run.state.operations.indices {
+            run.state.operations[place].scheduled.scheduleToCloseTimeout = nil
+            run.state.operations[place].scheduled.scheduleToStartTimeout = nil
+            run.state.operations[place].scheduled.startToCloseTimeout = nil
         }
     }
 
     /// The attempt that the leader has to make.
     package func dueAttempt(of operation: PendingOperation) -> DueAttempt? {
-        isRunning || operation.isStarted ? operation.dueAttempt : nil
+        run.isRunning || operation.isStarted ? operation.dueAttempt : nil
     }
 
-    /// Precondition: the run has ended. A deadline keeps the state store from deleting it.
-    var cancellationDeadlineMilliseconds: Int64? {
-        state.operations.isEmpty ? nil : state.operations.map { min($0.deadlineMilliseconds, expiry(of: $0)) }.min()
+    /// A deadline keeps the state store from deleting it.
+    var backgroundDeadline: Int64? {
+        open.isEmpty || run.isRunning
+            ? nil : run.state.operations.map { min($0.deadlineMilliseconds, expiry(of: $0)) }.min()
     }
 
     private func expiry(of operation: PendingOperation) -> Int64 {
-        state.closedMilliseconds
+        run.state.closedMilliseconds
             + (operation.isStarted ? Self.lastCancellationMillisecondsMax : Self.lastStartMillisecondsMax)
     }
 
-    /// Precondition: the run has ended.
-    func advanceCancellations(to now: Int64) {
-        state.operations = state.operations.filter { $0.owesCancellation && now < expiry(of: $0) }
-        for place in state.operations.indices where state.operations[place].deadlineMilliseconds <= now {
-            _ = state.operations[place].advance(to: now)
+    func advanceBackground(to now: Int64) {
+        guard !run.isRunning else { return }
+        run.state.operations = run.state.operations.filter { $0.owesCancellation && now < expiry(of: $0) }
+        for place in run.state.operations.indices where run.state.operations[place].deadlineMilliseconds <= now {
+            _ = run.state.operations[place].advance(to: now)
         }
     }
+
+    /// An ended run must not cancel an operation that the new run of its reset awaits.
+    func pass(toReset next: ExecutionState) {
+        let awaited = Set(next.operations.map(\.scheduledEventID))
+        if !run.isRunning { run.state.operations.removeAll { awaited.contains($0.scheduledEventID) } }
+    }
+
+    /// A deleted run gives up its cancellations.
+    func removeAll() { run.state.operations = [] }
 }
 
 extension PendingOperation {

@@ -5,7 +5,7 @@ import RaftoralTemporalMessages
 extension PendingCallback {
     package var isGivenUp: Bool { state == .failed && !callback.isOfCluster }
 
-    /// It was given up, and somebody may still wait for it. A Nexus caller that no longer knows the operation does not.
+    /// The callback was given up, and somebody may still wait for it. A Nexus caller that no longer knows the operation does not.
     package var isLost: Bool {
         guard isGivenUp, !isDismissed else { return false }
         guard callback.nexus?.header[NexusEndpoints.callbackTokenHeader] != nil,
@@ -16,7 +16,7 @@ extension PendingCallback {
 }
 
 extension ExecutionState {
-    /// The places of the callbacks that the command changes.
+    /// The indexes of the callbacks that the command changes.
     package func places(for resend: ExecutionCommand.ResendCallbacks) -> [Int] {
         callbacks.indices.filter { place in
             let callback = callbacks[place]
@@ -24,31 +24,36 @@ extension ExecutionState {
                 && (resend.origin.isEmpty || callback.origin.isExactly(resend.origin))
         }
     }
+
+    package var givenUpCallbacks: [(offset: Int, element: PendingCallback)] {
+        callbacks.isEmpty ? [] : callbacks.enumerated().filter { $0.element.isGivenUp }
+    }
 }
 
-extension Execution {
+extension CallbackPart {
     /// The run of a reset calls them with its own result, so the verdict must not advise to send that of this run.
-    func dismissInheritedCallbacks() -> ExecutionResult {
-        for (place, callback) in state.callbacks.enumerated() where callback.isLost && callback.updateID.isEmpty {
-            state.callbacks[place].isDismissed = true
+    func dismissInherited() -> ExecutionResult {
+        for (place, callback) in run.state.callbacks.enumerated() where callback.isLost && callback.updateID.isEmpty {
+            run.state.callbacks[place].isDismissed = true
         }
         return .done
     }
 }
 
-extension ExecutionMachine {
-    func apply(_ resend: ExecutionCommand.ResendCallbacks, _ change: inout Change) throws(ExecutionRejection)
-        -> ExecutionResult
-    {
-        guard let run = lookUp(.index(resend.run)), run.space === scope, !run.state.isDeleted else {
+extension ExecutionCommand.ResendCallbacks: EngineCommand {
+    static let requiredLevel = Version.correctionsLevel
+    var runTarget: Target { .task(run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard let run = engine.lookUp(.index(self.run)), run.space === engine.scope, !run.state.isDeleted else {
             throw .notFound("the run of these callbacks is deleted")
         }
-        return update(run, &change) { run, change in
-            for place in run.state.places(for: resend) {
-                run.state.callbacks[place].isDismissed = resend.dismisses
-                if resend.dismisses { continue }
+        return engine.update(run, &change) { run, change in
+            for place in run.state.places(for: self) {
+                run.state.callbacks[place].isDismissed = self.dismisses
+                if self.dismisses { continue }
                 run.state.callbacks[place].attempts = NexusAttempts()
-                run.trigger(callbackAt: place, outcome: nil, change)
+                run.callbacks.trigger(at: place, outcome: nil, change)
             }
             return .done
         }

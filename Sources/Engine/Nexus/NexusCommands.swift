@@ -27,7 +27,23 @@ extension ExecutionCommand.EndNexusAttempt: EngineCommand {
     var expectedTasks: ExpectedTasks { .nextWorkflowTask(of: run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
+        var end = self
+        if !engine.rules.obeysRetryAfter { end.outcome.retryAfterMilliseconds = 0 }
+        guard end.callbackNumber == 0 else {
+            engine.endCallbackAttempt(end, &change)
+            return .done
+        }
+        let run: Execution
+        if let ended = engine.lookUp(.index(end.run)), !ended.isRunning, !ended.state.operations.isEmpty {
+            run = ended
+        } else {
+            run = try engine.task(end.run)
+        }
+        guard let place = run.operations.operationIndex(ofEvent: end.scheduledEventID) else { throw .operationNotFound }
+        engine.update(run, &change) { run, change in
+            run.operations.step(at: place, &change) { $0.take(end, at: $1) }
+            run.operations.advanceBackground(to: change.now)
+        }
         return .done
     }
 }
@@ -37,16 +53,13 @@ extension ExecutionCommand.CompleteOperation: EngineCommand {
     var runTarget: Target { OperationReference(uncheckedToken: token).map { .caller($0.name) } ?? .none }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
+        guard let reference = engine.endpoints.reference(in: self.token) else {
+            throw .invalid("the callback token is not one that this cluster gave")
+        }
+        guard [.completed, .failed, .canceled].contains(self.outcome.kind) else {
+            throw .invalid("a completion must say that the operation has succeeded, has failed or is canceled")
+        }
+        guard engine.complete(reference, with: self.outcome, &change) else { throw .operationNotFound }
         return .done
-    }
-}
-
-extension ExecutionCommand.ResendCallbacks: EngineCommand {
-    static let requiredLevel = Version.correctionsLevel
-    var runTarget: Target { .task(run) }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
     }
 }

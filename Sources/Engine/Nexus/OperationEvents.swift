@@ -45,7 +45,7 @@ extension PendingOperation {
 }
 
 extension Temporal.HistoryEvent.Attributes {
-    /// Of an event that says what became of an operation: the id of the event that scheduled it.
+    /// If this event reports on an operation, the id of the event that scheduled the operation.
     var answeredOperation: Int64? {
         switch self {
         case .nexusOperationStartedEventAttributes(let event): event.scheduledEventID
@@ -61,7 +61,7 @@ extension Temporal.HistoryEvent.Attributes {
 }
 
 extension [PendingOperation] {
-    /// What an event of the past means for the open operations. Their timeouts begin again. False: it concerns none of them.
+    /// Applies a past event to the open operations, whose timeouts begin again. Returns false if it concerns none of them.
     @discardableResult
     mutating func replay(_ event: Temporal.HistoryEvent.Attributes, eventID: Int64, now: Int64) -> Bool {
         var scheduledEventID = event.answeredOperation
@@ -91,12 +91,18 @@ extension [PendingOperation] {
     }
 }
 
-extension Execution {
-    /// What became of an operation from before the reset point. Its handler would not say it again.
+extension OperationPart {
+    /// Repeats an event of an operation from before the reset point, because its handler would not report it again.
     func reapply(operationEvent event: Temporal.HistoryEvent, _ change: borrowing Change) {
         guard let attributes = event.attributes, attributes.answeredOperation != nil,
-            state.operations.replay(attributes, eventID: 0, now: change.now)
+            run.state.operations.replay(attributes, eventID: 0, now: change.now)
         else { return }
-        append(attributes, change, links: event.links)
+        run.append(attributes, change, links: event.links)
+    }
+}
+
+extension ExecutionState {
+    mutating func replayOperations(_ attributes: Temporal.HistoryEvent.Attributes, id: Int64, now: Int64) {
+        operations.replay(attributes, eventID: id, now: now)
     }
 }

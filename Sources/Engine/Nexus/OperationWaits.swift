@@ -1,9 +1,9 @@
 import RaftoralTemporalMessages
 
-extension Execution {
-    /// For the first operation whose attempts fail; else for the one that has waited longest for a handler; else for any.
-    var operationWait: Wait? {
-        let waits = state.operations.map { $0.wait(in: state.request.taskQueue?.name ?? "") }
+extension OperationPart {
+    /// The run waits for the first operation that fails; else for the one that has waited longest for a handler; else for any.
+    var wait: Wait? {
+        let waits = run.state.operations.map { $0.wait(in: run.state.request.taskQueue?.name ?? "") }
         return waits.first { $0.kind == .operationFails }
             ?? waits.filter { $0.kind == .queuedOperation }.min { $0.sinceMilliseconds < $1.sinceMilliseconds }
             ?? waits.first

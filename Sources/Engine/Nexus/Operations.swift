@@ -1,8 +1,38 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// The Nexus operations that a workflow calls. `PendingOperation` decides what happens; this turns it into events.
-extension Execution {
+extension Execution { package var operations: OperationPart { OperationPart(run: self) } }
+
+/// The Nexus operations that a workflow calls. `PendingOperation` decides what happens; this turns it into events.
+/// - State: `operations`, `operationMemory`.
+package struct OperationPart: RunPart {
+    package let run: Execution
+
+    struct Memory {
+        /// The run had open operations at the last `didChange`.
+        var hadOperations = false
+    }
+
+    package var open: [PendingOperation] { run.state.operations }
+    var deadline: Int64? { open.isEmpty ? nil : firstOperationDeadline?.milliseconds }
+    var neededEventIDs: [Int64] { run.isRunning ? open.compactMap { $0.isStarted ? nil : $0.scheduledEventID } : [] }
+    var byteCount: Int {
+        open.reduce(run.kind == .operation ? run.standaloneOperation.byteCount : 0) { $0 + $1.byteCount }
+    }
+
+    func didLoad() { run.operationMemory.hadOperations = !open.isEmpty }
+
+    func advance(_ change: inout Change) {
+        guard let first = firstOperationDeadline else { invariantBroken("an operation has the deadline") }
+        step(at: first.place, &change) { $0.advance(to: $1) }
+    }
+
+    func didChange(in _: ExecutionMachine, _ change: inout Change) {
+        guard run.operationMemory.hadOperations || !open.isEmpty || !run.callbacks.openIndexes.isEmpty else { return }
+        run.operationMemory.hadOperations = !open.isEmpty
+        change.effects.append(.nexusChanged(run.id.index))
+    }
+
     /// Open Nexus operations of one run.
     static let openOperationCountMax = 30
 
@@ -10,7 +40,7 @@ extension Execution {
 
     /// The first command about Nexus that cannot be carried out.
     func problem(inOperationsOf commands: [Temporal.Command], _ change: borrowing Change) -> CommandProblem? {
-        var openCount = state.operations.count
+        var openCount = run.state.operations.count
         for command in commands {
             switch command.attributes {
             case .scheduleNexusOperationCommandAttributes(let asked):
@@ -33,9 +63,9 @@ extension Execution {
                 let eventID = cancel.scheduledEventID
                 // The worker has not seen its end yet, or has scheduled it in the same task and knows its id by counting.
                 let isKnown =
-                    place(ofOperation: eventID) != nil
-                    || state.bufferedEvents.contains { $0.attributes?.answeredOperation == eventID }
-                    || openCount > state.operations.count && eventID > history.count
+                    operationIndex(ofEvent: eventID) != nil
+                    || run.state.bufferedEvents.contains { $0.attributes?.answeredOperation == eventID }
+                    || openCount > run.state.operations.count && eventID > run.history.count
                 guard isKnown else {
                     return CommandProblem(
                         cause: .badRequestCancelNexusOperationAttributes,
@@ -51,7 +81,8 @@ extension Execution {
         _ asked: Temporal.ScheduleNexusOperationCommandAttributes, _ completedID: Int64, _ metadata: [UInt8],
         links: [[UInt8]] = [], _ change: borrowing Change
     ) {
-        let runTimeout = shorter(request.workflowRunTimeout.milliseconds, request.workflowExecutionTimeout.milliseconds)
+        let runTimeout = shorter(
+            run.request.workflowRunTimeout.milliseconds, run.request.workflowExecutionTimeout.milliseconds)
         let whole = shorter(asked.scheduleToCloseTimeout.milliseconds, runTimeout)
         func part(_ span: Temporal.Duration?) -> Temporal.Duration? {
             span.map { Temporal.Duration(milliseconds: $0.milliseconds == 0 ? 0 : shorter($0.milliseconds, whole)) }
@@ -60,37 +91,37 @@ extension Execution {
             endpoint: asked.endpoint, service: asked.service, operation: asked.operation, input: asked.input,
             scheduleToCloseTimeout: .init(limit: whole) ?? part(asked.scheduleToCloseTimeout),
             nexusHeader: asked.nexusHeader.withLowerCaseNames, workflowTaskCompletedEventID: completedID,
-            requestID: makeRunID("operation \(history.nextEventID)", change),
+            requestID: run.makeRunID("operation \(run.history.nextEventID)", change),
             endpointID: change.endpoints?[name: asked.endpoint]?.id ?? "",
             scheduleToStartTimeout: part(asked.scheduleToStartTimeout),
             startToCloseTimeout: part(asked.startToCloseTimeout))
-        let eventID = append(
+        let eventID = run.append(
             .nexusOperationScheduledEventAttributes(scheduled), change, userMetadata: metadata, links: links)
         scheduled.input = []
-        state.operations.append(PendingOperation(scheduled, eventID: eventID, at: change.now))
+        run.state.operations.append(PendingOperation(scheduled, eventID: eventID, at: change.now))
     }
 
-    func requestCancelOfOperation(
+    func requestCancel(
         _ scheduledEventID: Int64, _ completedID: Int64, _ metadata: [UInt8], _ change: borrowing Change
     ) {
-        let eventID = append(
+        let eventID = run.append(
             .nexusOperationCancelRequestedEventAttributes(
                 .init(scheduledEventID: scheduledEventID, workflowTaskCompletedEventID: completedID)), change,
             userMetadata: metadata)
-        guard let place = place(ofOperation: scheduledEventID) else { return }
-        state.operations[place].requestCancel(eventID: eventID, completedID: completedID, at: change.now)
+        guard let place = operationIndex(ofEvent: scheduledEventID) else { return }
+        run.state.operations[place].requestCancel(eventID: eventID, completedID: completedID, at: change.now)
     }
 
     // MARK: - Progress
 
-    func place(ofOperation scheduledEventID: Int64) -> Int? {
-        state.operations.firstIndex { $0.scheduledEventID == scheduledEventID }
+    func operationIndex(ofEvent scheduledEventID: Int64) -> Int? {
+        run.state.operations.firstIndex { $0.scheduledEventID == scheduledEventID }
     }
 
-    /// Of several with the same time, that of the operation which was scheduled first.
+    /// Among equal deadlines, the operation that was scheduled first wins.
     var firstOperationDeadline: (milliseconds: Int64, place: Int)? {
         var first: (milliseconds: Int64, place: Int)?
-        for (place, operation) in state.operations.enumerated() {
+        for (place, operation) in run.state.operations.enumerated() {
             let due = operation.deadlineMilliseconds
             if due < first?.milliseconds ?? .max { first = (due, place) }
         }
@@ -99,18 +130,18 @@ extension Execution {
 
     /// Makes one transition, and tells the workflow of it.
     func step(
-        operationAt place: Int, _ change: inout Change, _ transition: (inout PendingOperation, Int64) -> [OperationStep]
+        at place: Int, _ change: inout Change, _ transition: (inout PendingOperation, Int64) -> [OperationStep]
     ) {
-        var operation = state.operations[place]
+        var operation = run.state.operations[place]
         let steps = transition(&operation, change.now)
-        state.operations[place] = operation
-        if case .ended? = steps.last { state.operations.remove(at: place) }
+        run.state.operations[place] = operation
+        if case .ended? = steps.last { run.state.operations.remove(at: place) }
         record(steps, of: operation, &change)
     }
 
     private func record(_ steps: [OperationStep], of operation: PendingOperation, _ change: inout Change) {
-        if kind == .operation { return recordStandalone(steps, of: operation, change) }
-        for (position, step) in steps.enumerated() where isRunning {
+        if run.kind == .operation { return recordStandalone(steps, of: operation, change) }
+        for (position, step) in steps.enumerated() where run.isRunning {
             var (links, time): ([[UInt8]], Temporal.Timestamp?) = ([], nil)
             switch step {
             case .started(let outcome):
@@ -120,7 +151,7 @@ extension Execution {
             case .ended(let outcome): links = outcome.links
             case .cancellationAnswered: break
             }
-            record(
+            run.record(
                 [operation.event(for: step)], firstTime: time, links: links, needsWorker: position == steps.count - 1,
                 &change)
         }
@@ -129,35 +160,30 @@ extension Execution {
     // MARK: - For the leader
 
     package func reference(to operation: PendingOperation) -> OperationReference {
-        if kind == .operation {
+        if run.kind == .operation {
             return OperationReference(
-                namespace: state.namespace, run: id.index, requestID: operation.scheduled.requestID)
+                namespace: run.state.namespace, run: run.id.index, requestID: operation.scheduled.requestID)
         }
         return OperationReference(
-            namespace: state.namespace, workflowID: request.workflowID, requestID: operation.scheduled.requestID)
+            namespace: run.state.namespace, workflowID: run.request.workflowID, requestID: operation.scheduled.requestID
+        )
     }
 
-    /// What the handler's history says of its caller.
+    /// The link by which the handler's history names its caller.
     package func link(to operation: PendingOperation) -> Temporal.Link {
-        if kind == .operation {
+        if run.kind == .operation {
             return .init(
                 variant: .nexusOperation(
-                    .init(namespace: namespace, operationID: request.workflowID, runID: state.runID)))
+                    .init(namespace: run.namespace, operationID: run.request.workflowID, runID: run.state.runID)))
         }
-        return link(.eventRef(.init(eventID: operation.scheduledEventID, eventType: .nexusOperationScheduled)))
-    }
-
-    func link(_ reference: Temporal.Link.WorkflowEvent.Reference) -> Temporal.Link {
-        Temporal.Link(
-            variant: .workflowEvent(
-                .init(namespace: namespace, workflowID: request.workflowID, runID: state.runID, reference: reference)))
+        return run.link(.eventRef(.init(eventID: operation.scheduledEventID, eventType: .nexusOperationScheduled)))
     }
 
     /// Precondition: the operation has not started.
     package func input(of operation: PendingOperation) -> [UInt8] {
         var input = operation.scheduled.input
         if input.isEmpty,
-            case .nexusOperationScheduledEventAttributes(let event)? = history.event(operation.scheduledEventID)?
+            case .nexusOperationScheduledEventAttributes(let event)? = run.history.event(operation.scheduledEventID)?
                 .attributes
         {
             input = event.input
@@ -167,34 +193,6 @@ extension Execution {
 }
 
 extension ExecutionMachine {
-    func apply(_ end: ExecutionCommand.EndNexusAttempt, _ change: inout Change) throws(ExecutionRejection) {
-        var end = end
-        if !rules.obeysRetryAfter { end.outcome.retryAfterMilliseconds = 0 }
-        guard end.callbackNumber == 0 else { return endCallbackAttempt(end, &change) }
-        let run: Execution
-        if let ended = lookUp(.index(end.run)), !ended.isRunning, !ended.state.operations.isEmpty {
-            run = ended
-        } else {
-            run = try task(end.run)
-        }
-        guard let place = run.place(ofOperation: end.scheduledEventID) else { throw .operationNotFound }
-        update(run, &change) { run, change in
-            run.step(operationAt: place, &change) { $0.take(end, at: $1) }
-            if !run.isRunning { run.advanceCancellations(to: change.now) }
-            return .done
-        }
-    }
-
-    func apply(_ completion: ExecutionCommand.CompleteOperation, _ change: inout Change) throws(ExecutionRejection) {
-        guard let reference = endpoints.reference(in: completion.token) else {
-            throw .invalid("the callback token is not one that this cluster gave")
-        }
-        guard [.completed, .failed, .canceled].contains(completion.outcome.kind) else {
-            throw .invalid("a completion must say that the operation has succeeded, has failed or is canceled")
-        }
-        guard complete(reference, with: completion.outcome, &change) else { throw .operationNotFound }
-    }
-
     /// The only way by which an entry reaches into another namespace. False: the operation is over.
     func complete(_ reference: OperationReference, with outcome: NexusOutcome, _ change: inout Change) -> Bool {
         guard let run = lookUp(reference.name), run.isRunning, let namespace = run.space,
@@ -204,15 +202,14 @@ extension ExecutionMachine {
         scope = namespace
         defer { scope = own }
         update(run, &change) { run, change in
-            run.step(operationAt: place, &change) { $0.complete(outcome, at: $1) }
-            return .done
+            run.operations.step(at: place, &change) { $0.complete(outcome, at: $1) }
         }
         return true
     }
 }
 
 extension ExecutionRejection {
-    fileprivate static var operationNotFound: Self { .notFound("operation not found: it is over, or its caller is") }
+    static var operationNotFound: Self { .notFound("operation not found: it is over, or its caller is") }
 }
 
 extension Validation {

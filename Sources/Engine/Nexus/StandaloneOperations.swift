@@ -2,103 +2,24 @@ import RaftoralBase
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 
-// A Nexus operation without a workflow is a run with one operation and no workflow task. Its history has the event that schedules
+// A standalone Nexus operation is a run with one operation and no workflow task. Its history has the event that schedules
 // the operation, and at its end one with the outcome. No caller reads these events.
-extension ExecutionMachine {
-    func apply(
-        _ start: ExecutionCommand.StartStandaloneOperation, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        let request = start.request
-        if let last = lookUp(.operation, id: request.operationID), try request.gets(last) {
-            return .started(last.id.index, runID: last.state.runID, isNew: false)
-        }
-        if scope.record.isDeprecated { throw .namespaceDeprecated(scope.name) }
-        if let reason = request.searchAttributes?.problem(searchAttributes) { throw .invalid(reason) }
-        if let reason = request.searchAttributes?.nameProblem(rules) { throw .invalid(reason) }
-        guard endpoints[name: request.endpoint] != nil else {
-            throw .notFound("could not find Nexus endpoint by name: \(request.endpoint)")
-        }
-        try requireCapacity(change)
-        var attributes = request.searchAttributes
-        attributes?.clean(searchAttributes, rules)
-        // Lists find the operation, the endpoint and the service in the columns of the type, the queue and the root.
-        var state = ExecutionState(
-            runID: start.runID,
-            request: .init(
-                workflowID: request.operationID, workflowType: .init(name: request.operation),
-                taskQueue: .init(name: request.endpoint), requestID: request.requestID, searchAttributes: attributes),
-            status: .running, startedMilliseconds: change.now, root: .init(workflowID: request.service),
-            executionMilliseconds: change.now)
-        state.standalone = .operation(StandaloneOperation(identity: request.identity))
-        return update(insert(state, change), &change) { run, change in
-            run.schedule(request.command, 0, request.userMetadata, links: request.links, change)
-            return .started(run.id.index, runID: start.runID, isNew: true)
-        }
-    }
 
-    func apply(
-        _ request: Temporal.RequestCancelNexusOperationExecutionRequest, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        let run = try find(.operation, id: request.operationID, runID: request.runID)
-        let earlier = run.standaloneOperation.cancelRequestID
-        if !earlier.isEmpty, earlier.isExactly(request.requestID) { return .done }
-        guard try run.openOperation().cancellation == nil else {
-            throw .precondition("cancellation already requested with request ID \(earlier)")
-        }
-        return update(run, &change) { run, change in
-            run.standaloneOperation.cancelRequestID = request.requestID
-            run.standaloneOperation.cancelReason = request.reason
-            run.state.operations[0].requestCancel(eventID: 0, completedID: 0, at: change.now)
-            return .done
-        }
-    }
-
-    func apply(
-        _ request: Temporal.TerminateNexusOperationExecutionRequest, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        let run = try find(.operation, id: request.operationID, runID: request.runID)
-        let earlier = run.standaloneOperation.terminateRequestID
-        if !earlier.isEmpty, earlier.isExactly(request.requestID) { return .done }
-        _ = try run.openOperation()
-        return update(run, &change) { run, change in
-            run.standaloneOperation.terminateRequestID = request.requestID
-            run.terminateOperation(reason: request.reason, identity: request.identity, change)
-            return .done
-        }
-    }
-
-    func apply(
-        _ request: Temporal.DeleteNexusOperationExecutionRequest, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        update(try find(.operation, id: request.operationID, runID: request.runID), &change) { run, change in
-            run.terminateOperation(reason: "Delete operation execution", identity: Self.identity, change)
-            run.state.isDeleted = true
-            return .done
-        }
-    }
-}
-
-extension Execution {
-    /// Empty for a run of another kind.
-    package internal(set) var standaloneOperation: StandaloneOperation {
-        get { if case .operation(let operation) = state.standalone { operation } else { StandaloneOperation() } }
-        set { state.standalone = .operation(newValue) }
-    }
-
+extension OperationPart {
     fileprivate func openOperation() throws(ExecutionRejection) -> PendingOperation {
-        guard let operation = state.operations.first else {
-            throw .precondition("operation already completed: '\(request.workflowID)' is \(state.status)")
+        guard let operation = run.state.operations.first else {
+            throw .precondition("operation already completed: '\(run.request.workflowID)' is \(run.state.status)")
         }
         return operation
     }
 
-    /// What a workflow would find in its history.
+    /// Keeps what a workflow would find in its history.
     func recordStandalone(_ steps: [OperationStep], of operation: PendingOperation, _ change: borrowing Change) {
         for step in steps {
             switch step {
-            case .started(let outcome): standaloneOperation.links += outcome.links
+            case .started(let outcome): run.standaloneOperation.links += outcome.links
             case .ended(let outcome):
-                standaloneOperation.links += outcome.links
+                run.standaloneOperation.links += outcome.links
                 let status: Temporal.WorkflowExecutionStatus =
                     switch outcome.kind {
                     case .completed: .completed
@@ -112,9 +33,9 @@ extension Execution {
         }
     }
 
-    /// Its handler does not hear of it.
+    /// The handler of the operation is not informed.
     fileprivate func terminateOperation(reason: String, identity: String, _ change: borrowing Change) {
-        guard let operation = state.operations.first else { return }
+        guard let operation = open.first else { return }
         var info = [UInt8]()
         info.appendField(TerminatedFailureField.identity, identity.utf8)
         let failure = Temporal.Failure(message: reason, failureInfo: .terminatedFailureInfo(info))
@@ -126,17 +47,17 @@ extension Execution {
         _ operation: PendingOperation, as status: Temporal.WorkflowExecutionStatus, with content: [UInt8],
         _ change: borrowing Change
     ) {
-        standaloneOperation.ended = [operation]
-        close(
+        run.standaloneOperation.ended = [operation]
+        run.close(
             status,
             status == .completed
                 ? .nexusOperationCompletedEventAttributes(.init(result: content))
                 : .nexusOperationFailedEventAttributes(.init(failure: content)), change)
     }
 
-    /// Of an operation without a workflow. Nil: it has not ended.
-    package var operationOutcome: Temporal.PollNexusOperationExecutionResponse.Outcome? {
-        switch isRunning ? nil : history.event(history.count)?.attributes {
+    /// The outcome of a standalone operation is nil until it has ended.
+    package var standaloneOutcome: Temporal.PollNexusOperationExecutionResponse.Outcome? {
+        switch run.isRunning ? nil : run.history.event(run.history.count)?.attributes {
         case .nexusOperationCompletedEventAttributes(let end): .result(end.result)
         case .nexusOperationFailedEventAttributes(let end): .failure(end.failure)
         default: nil
@@ -180,5 +101,100 @@ extension Validation {
         if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }
         if case .unrecognized = start.idConflictPolicy { return "id_conflict_policy has an unknown value" }
         return operation(start.command) ?? event(start.input.count + start.userMetadata.count)
+    }
+}
+
+extension Execution {
+    /// Empty for a run of another kind.
+    package internal(set) var standaloneOperation: StandaloneOperation {
+        get { if case .operation(let operation) = state.standalone { operation } else { StandaloneOperation() } }
+        set { state.standalone = .operation(newValue) }
+    }
+}
+
+extension ExecutionCommand.StartStandaloneOperation: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { .standalone(.operation, id: request.operationID, runID: "") }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        if let last = engine.lookUp(.operation, id: request.operationID), try request.gets(last) {
+            return .started(last.id.index, runID: last.state.runID, isNew: false)
+        }
+        if engine.scope.record.isDeprecated { throw .namespaceDeprecated(engine.scope.name) }
+        if let reason = request.searchAttributes?.problem(engine.searchAttributes) { throw .invalid(reason) }
+        if let reason = request.searchAttributes?.nameProblem(engine.rules) { throw .invalid(reason) }
+        guard engine.endpoints[name: request.endpoint] != nil else {
+            throw .notFound("could not find Nexus endpoint by name: \(request.endpoint)")
+        }
+        try engine.requireCapacity(change)
+        var attributes = request.searchAttributes
+        attributes?.clean(engine.searchAttributes, engine.rules)
+        // Lists find the operation, the endpoint and the service in the columns of the type, the queue and the root.
+        var state = ExecutionState(
+            runID: self.runID,
+            request: .init(
+                workflowID: request.operationID, workflowType: .init(name: request.operation),
+                taskQueue: .init(name: request.endpoint), requestID: request.requestID, searchAttributes: attributes),
+            status: .running, startedMilliseconds: change.now, root: .init(workflowID: request.service),
+            executionMilliseconds: change.now)
+        state.standalone = .operation(StandaloneOperation(identity: request.identity))
+        return engine.update(engine.insert(state, change), &change) { run, change in
+            run.operations.schedule(request.command, 0, request.userMetadata, links: request.links, change)
+            return .started(run.id.index, runID: self.runID, isNew: true)
+        }
+    }
+}
+
+extension ExecutionCommand.CancelStandaloneOperation: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.find(.operation, id: request.operationID, runID: request.runID)
+        let earlier = run.standaloneOperation.cancelRequestID
+        if !earlier.isEmpty, earlier.isExactly(request.requestID) { return .done }
+        guard try run.operations.openOperation().cancellation == nil else {
+            throw .precondition("cancellation already requested with request ID \(earlier)")
+        }
+        return engine.update(run, &change) { run, change in
+            run.standaloneOperation.cancelRequestID = request.requestID
+            run.standaloneOperation.cancelReason = request.reason
+            run.state.operations[0].requestCancel(eventID: 0, completedID: 0, at: change.now)
+            return .done
+        }
+    }
+}
+
+extension ExecutionCommand.TerminateStandaloneOperation: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
+    var freesSpace: Bool { true }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.find(.operation, id: request.operationID, runID: request.runID)
+        let earlier = run.standaloneOperation.terminateRequestID
+        if !earlier.isEmpty, earlier.isExactly(request.requestID) { return .done }
+        _ = try run.operations.openOperation()
+        return engine.update(run, &change) { run, change in
+            run.standaloneOperation.terminateRequestID = request.requestID
+            run.operations.terminateOperation(reason: request.reason, identity: request.identity, change)
+            return .done
+        }
+    }
+}
+
+extension ExecutionCommand.DeleteStandaloneOperation: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
+    var freesSpace: Bool { true }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        engine.update(try engine.find(.operation, id: request.operationID, runID: request.runID), &change) {
+            run, change in
+            run.operations.terminateOperation(
+                reason: "Delete operation execution", identity: ExecutionMachine.identity, change)
+            run.state.isDeleted = true
+            return .done
+        }
     }
 }

@@ -3,40 +3,42 @@ import RaftoralTemporalMessages
 
 // Completion callbacks to URLs. The leader sends one that is due, and logs how the attempt has ended. A new leader repeats an
 // attempt whose end is not in the log, so a URL gets each callback at least once. The run stays while one is open.
-extension Execution {
+extension CallbackPart {
     /// Attempts of a callback to a URL. They take about a week.
     static let callbackAttemptCountMax: Int32 = 180
-    /// A callback that is due and has not been sent for this long takes a new place in the line.
+    /// A callback that is due and has not been sent for this long moves to the end of its queue.
     private static let callbackWaitMillisecondsMax: Int64 = 3_600_000
 
-    /// The places of the callbacks to URLs that have an attempt to come. Deleting a run ends those that have had one.
-    package var openCallbacks: [Int] { state.callbacks.isEmpty ? [] : state.openCallbacks }
+    /// The indexes of the callbacks to URLs that have an attempt to come. Deleting a run ends those that have had one.
+    package var openIndexes: [Int] { run.state.callbacks.isEmpty ? [] : run.state.openCallbacks }
 
-    /// Each open callback has one, which keeps the state store from deleting the run.
-    var callbackDeadlineMilliseconds: Int64? { openCallbacks.map(deadline(ofCallbackAt:)).min() }
+    /// Each open callback has a deadline, which keeps the state store from deleting the run.
+    var backgroundDeadline: Int64? { all.isEmpty ? nil : openIndexes.map(dueTime(at:)).min() }
 
-    private func deadline(ofCallbackAt place: Int) -> Int64 {
-        let attempts = state.callbacks[place].attempts
+    private func dueTime(at place: Int) -> Int64 {
+        let attempts = run.state.callbacks[place].attempts
         return attempts.dueMilliseconds + (attempts.isBackingOff ? 0 : Self.callbackWaitMillisecondsMax)
     }
 
-    func advanceCallbacks(to now: Int64) {
-        for place in openCallbacks where deadline(ofCallbackAt: place) <= now {
-            state.callbacks[place].state = .scheduled
-            state.callbacks[place].attempts.isBackingOff = false
-            state.callbacks[place].attempts.dueMilliseconds = now
+    func advanceBackground(to now: Int64) {
+        for place in openIndexes where dueTime(at: place) <= now {
+            run.state.callbacks[place].state = .scheduled
+            run.state.callbacks[place].attempts.isBackingOff = false
+            run.state.callbacks[place].attempts.dueMilliseconds = now
         }
     }
 
     fileprivate func take(_ outcome: NexusOutcome, ofCallbackAt place: Int, at now: Int64) {
-        var attempts = state.callbacks[place].attempts
+        var attempts = run.state.callbacks[place].attempts
         attempts.backOff(after: outcome, at: now)
-        let isKept = isRunning || state.closedMilliseconds >= space?.expiry(at: attempts.dueMilliseconds) ?? .max
+        let isKept =
+            run.isRunning || run.state.closedMilliseconds >= run.space?.expiry(at: attempts.dueMilliseconds) ?? .max
         if outcome.kind == .retry, isKept, attempts.endedCount < Self.callbackAttemptCountMax {
-            (state.callbacks[place].state, state.callbacks[place].attempts) = (.backingOff, attempts)
+            (run.state.callbacks[place].state, run.state.callbacks[place].attempts) = (.backingOff, attempts)
         } else {
-            state.callbacks[place].state = outcome.kind == .completed ? .succeeded : .failed
-            state.callbacks[place].attempts.end(failure: outcome.kind == .completed ? nil : outcome.content, at: now)
+            run.state.callbacks[place].state = outcome.kind == .completed ? .succeeded : .failed
+            run.state.callbacks[place].attempts.end(
+                failure: outcome.kind == .completed ? nil : outcome.content, at: now)
         }
     }
 }
@@ -55,12 +57,11 @@ extension ExecutionMachine {
     /// A success counts whichever attempt it was. A failure counts only for the attempt that is due.
     func endCallbackAttempt(_ end: ExecutionCommand.EndNexusAttempt, _ change: inout Change) {
         let place = Int(end.callbackNumber) - 1
-        guard let run = lookUp(.index(end.run)), run.openCallbacks.contains(place),
+        guard let run = lookUp(.index(end.run)), run.callbacks.openIndexes.contains(place),
             end.outcome.kind == .completed || run.state.callbacks[place].dueAttempt?.number == end.attempt
         else { return }
         update(run, &change) { run, change in
-            run.take(end.outcome.bounded, ofCallbackAt: place, at: change.now)
-            return .done
+            run.callbacks.take(end.outcome.bounded, ofCallbackAt: place, at: change.now)
         }
     }
 }

@@ -7,7 +7,7 @@ extension ExecutionCommand.Pause: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.update(engine.running(request.run), &change) { run, change throws(ExecutionRejection) in
-            try run.pause(request, &change)
+            try run.pause.begin(request, &change)
         }
     }
 }
@@ -18,7 +18,7 @@ extension ExecutionCommand.Unpause: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.update(engine.running(request.run), &change) { run, change throws(ExecutionRejection) in
-            try run.unpause(request, &change)
+            try run.pause.end(request, &change)
         }
     }
 }

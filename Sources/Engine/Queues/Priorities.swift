@@ -20,7 +20,7 @@ package struct TaskPriority: Hashable, Sendable {
         weight = Self.clamped(priority.fairnessWeight)
     }
 
-    /// As Temporal's server has it.
+    /// Temporal's server has the same bounds.
     package static func clamped(_ weight: Float) -> Float { weight > 0 ? min(max(weight, 0.001), 1_000) : 1 }
 
     /// Whether a worker may take the task without its queue. Only the queue knows whose turn it is.
@@ -30,11 +30,6 @@ package struct TaskPriority: Hashable, Sendable {
 extension Execution {
     /// - Parameter own: of an activity. It inherits what it leaves open.
     package func priority(_ own: [UInt8]? = nil) -> TaskPriority { TaskPriority(state.request.priority + (own ?? [])) }
-
-    func mayBeginEagerly(_ activity: PendingActivity) -> Bool {
-        priority(activity.attributes.priority).mayBeEager
-            && space?.settings(.activity, activity.attributes.taskQueue?.name ?? "")?.holdsTasksBack != true
-    }
 }
 
 extension Validation {

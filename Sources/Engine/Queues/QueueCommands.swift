@@ -6,7 +6,7 @@ extension ExecutionCommand.ConfigureQueue: EngineCommand {
     var runTarget: Target { .none }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
+        try engine.queueConfiguration.apply(self, &change)
         return .done
     }
 }
@@ -16,7 +16,7 @@ extension ExecutionCommand.EndCount: EngineCommand {
     var runTarget: Target { .none }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
+        try engine.queueConfiguration.apply(self, &change)
         return .done
     }
 }
@@ -27,7 +27,7 @@ extension ExecutionCommand.Admit: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.update(engine.task(run), &change) { run, change throws(ExecutionRejection) in
-            onlyCounts ? run.countForLimit(engine.rules) : try run.admit(&change)
+            onlyCounts ? run.slot.countForLimit(engine.rules) : try run.slot.admit(&change)
         }
     }
 }

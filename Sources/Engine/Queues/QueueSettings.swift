@@ -10,7 +10,7 @@ extension QueueSettings {
     /// The settings of all task queues and workflow types of a cluster.
     static let byteCountMax = 1 << 20
 
-    /// Of what runs at once. Nil: there is none.
+    /// The most tasks or runs at once. Nil means no limit.
     package var limit: Int? { config.queueConcurrencyLimit?.concurrencyLimit.map { Int($0.concurrentTasks) } }
     package var limitPerKey: Int? { keyLimit.map { Int($0.concurrentTasks) } }
     package var isLimited: Bool { limit != nil || keyLimit != nil }
@@ -74,22 +74,30 @@ extension Namespace {
     }
 }
 
-extension ExecutionMachine {
+extension ExecutionMachine { var queueConfiguration: QueueConfiguration { QueueConfiguration(engine: self) } }
+
+/// Changes the settings of the queues in the namespace of the entry.
+struct QueueConfiguration {
+    let engine: ExecutionMachine
+
     func apply(_ command: ExecutionCommand.ConfigureQueue, _ change: inout Change) throws(ExecutionRejection) {
         let name = command.request.taskQueue
-        let old = scope.settings(command.kind, name) ?? QueueSettings(kind: command.kind, name: name, config: .init())
+        let old =
+            engine.scope.settings(command.kind, name) ?? QueueSettings(kind: command.kind, name: name, config: .init())
         var new = old
         new.apply(command, at: change.now)
         if new.kind == .admission, !old.isLimited || !new.attribute.isExactly(old.attribute) {
-            (new.countingIndex, namespaces.mayBeCounting) = (change.index, true)
+            (new.countingIndex, engine.namespaces.mayBeCounting) = (change.index, true)
         }
-        guard rules.keepsLiftedLimits else { return try keep(new, &change) }
+        guard engine.rules.keepsLiftedLimits else { return try keep(new, &change) }
         // The reasons of lifted limits never take the room of a setting, and never keep a limit from being lifted.
         do throws(ExecutionRejection) { try keep(new, forItsReason: new.hasReason, &change) } catch {
             guard case .precondition = error else { throw error }
             if new.hasEffect {
-                let isFull = scope.record.queues.count >= QueueSettings.countMax
-                for namespace in isFull ? [scope] : namespaces.all { forgetLiftedLimits(of: namespace, &change) }
+                let isFull = engine.scope.record.queues.count >= QueueSettings.countMax
+                for namespace in isFull ? [engine.scope] : engine.namespaces.all {
+                    forgetLiftedLimits(of: namespace, &change)
+                }
             }
             try keep(new, &change)
         }
@@ -98,14 +106,15 @@ extension ExecutionMachine {
     private func forgetLiftedLimits(of namespace: Namespace, _ change: inout Change) {
         for settings in namespace.record.queues where !settings.hasEffect {
             namespace.settingsByteCount -= settings.encoded().count
-            namespaces.changed.insert(namespace.number)
+            engine.namespaces.changed.insert(namespace.number)
             change.effects.append(.queueChanged(namespace.number, settings.kind, settings.name))
         }
         namespace.record.queues.removeAll { !$0.hasEffect }
     }
 
     func apply(_ end: ExecutionCommand.EndCount, _ change: inout Change) throws(ExecutionRejection) {
-        guard var settings = scope.settings(.admission, end.type), settings.countingIndex == end.countingIndex else {
+        guard var settings = engine.scope.settings(.admission, end.type), settings.countingIndex == end.countingIndex
+        else {
             throw .outdated
         }
         settings.countingIndex = 0
@@ -115,8 +124,8 @@ extension ExecutionMachine {
     private func keep(_ settings: QueueSettings, forItsReason: Bool = false, _ change: inout Change)
         throws(ExecutionRejection)
     {
-        var queues = scope.record.queues
-        let (place, isFound) = scope.place(ofSettings: settings.kind, settings.name)
+        var queues = engine.scope.record.queues
+        let (place, isFound) = engine.scope.place(ofSettings: settings.kind, settings.name)
         var addedByteCount = isFound ? -queues.remove(at: place).encoded().count : 0
         if settings.hasEffect || forItsReason {
             queues.insert(settings, at: place)
@@ -125,15 +134,15 @@ extension ExecutionMachine {
         guard settings.config.fairnessWeightOverrides.count <= QueueSettings.weightCountMax else {
             throw .invalid("a task queue may have \(QueueSettings.weightCountMax) fairness weights: unset some")
         }
-        let byteCount = namespaces.all.reduce(addedByteCount) { $0 + $1.settingsByteCount }
+        let byteCount = engine.namespaces.all.reduce(addedByteCount) { $0 + $1.settingsByteCount }
         guard queues.count <= QueueSettings.countMax, byteCount <= QueueSettings.byteCountMax else {
             throw .precondition(
                 "'\(settings.name)' gets no settings: a namespace may have them for \(QueueSettings.countMax) queues and types, "
                     + "and a cluster \(QueueSettings.byteCountMax) bytes of them. Remove some")
         }
-        scope.record.queues = queues
-        scope.settingsByteCount += addedByteCount
-        namespaces.changed.insert(scope.number)
-        change.effects.append(.queueChanged(scope.number, settings.kind, settings.name))
+        engine.scope.record.queues = queues
+        engine.scope.settingsByteCount += addedByteCount
+        engine.namespaces.changed.insert(engine.scope.number)
+        change.effects.append(.queueChanged(engine.scope.number, settings.kind, settings.name))
     }
 }

@@ -57,7 +57,7 @@ extension Slot {
 
 extension ExecutionState {
     /// Whether limits count the run, or one of its attempts, also after its end.
-    package var keepsSlots: Bool { borrowedIndex > 0 && lentIndex == 0 || !lingeringAttempts.isEmpty }
+    package var keepsSlots: Bool { borrowedIndex > 0 && lentIndex == 0 || hasLingeringAttempts }
 }
 
 extension Dictionary where Value == Int {
@@ -72,24 +72,26 @@ extension Dictionary where Value == Int {
     }
 }
 
-extension Execution {
-    /// For the store, which keeps the counts.
-    package var slots: [(slot: Slot, isOfRuns: Bool)] {
-        let attempts = activities.compactMap(\.slot) + state.lingeringAttempts.compactMap(\.slot)
+extension SlotPart {
+    /// The slots that the store counts for this run.
+    package var counted: [(slot: Slot, isOfRuns: Bool)] {
+        let attempts = run.activities.open.compactMap(\.slot) + run.activities.lingering.compactMap(\.slot)
         return attempts.map { ($0, false) } + (activeSlot.map { [($0, true)] } ?? [])
     }
 
     /// A slot that is on loan counts for the child alone, until the parent has it back.
-    var activeSlot: Slot? { (isRunning || state.borrowedIndex > 0) && state.lentIndex == 0 ? state.slot : nil }
+    var activeSlot: Slot? {
+        (run.isRunning || run.state.borrowedIndex > 0) && run.state.lentIndex == 0 ? run.state.slot : nil
+    }
 
     // MARK: - Activities
 
     /// Nil: the attempt is not counted.
-    func slot(for activity: PendingActivity, _ rules: Rules) throws(ExecutionRejection) -> Slot? {
-        guard rules.readsStore, let space else { return nil }
+    func attemptSlot(for activity: PendingActivity, _ rules: Rules) throws(ExecutionRejection) -> Slot? {
+        guard rules.readsStore, let space = run.space else { return nil }
         let slot = Slot(
             queue: activity.attributes.taskQueue?.name ?? "",
-            key: priority(activity.attributes.priority).fairnessKey.text)
+            key: run.priority(activity.attributes.priority).fairnessKey.text)
         guard let settings = space.settings(.activity, slot.queue), settings.isLimited else {
             return space.slotCounts.isFull ? nil : slot
         }
@@ -100,27 +102,27 @@ extension Execution {
     }
 
     /// The attempt that was under way is over.
-    func freeSlot(of activity: PendingActivity) { if let slot = activity.slot { freedSlots.append(slot) } }
-}
+    func free(_ slot: Slot?) { if let slot { run.slotMemory.freed.append(slot) } }
 
-extension ExecutionMachine {
     /// Brings the counts up to a run that has changed.
-    func countSlots(of run: Execution, _ change: inout Change) {
-        guard let space = run.space else { return }
-        func free(_ slot: Slot, _ kind: QueueKind) {
+    func didChange(in _: ExecutionMachine, _ change: inout Change) {
+        guard run.state.slot != nil || run.slotMemory.charged != nil || !run.slotMemory.freed.isEmpty,
+            let space = run.space
+        else { return }
+        func release(_ slot: Slot, _ kind: QueueKind) {
             space.slotCounts.add(-1, to: slot, isOfRuns: kind == .admission)
             guard !slot.isAwaited, space.settings(kind, slot.queue)?.isLimited == true else { return }
             change.effects.append(.queueChanged(space.number, kind, slot.queue))
         }
-        for slot in run.freedSlots { free(slot, .activity) }
-        run.freedSlots = []
-        let slot = run.activeSlot
-        guard slot != run.countedSlot else { return }
+        for slot in run.slotMemory.freed { release(slot, .activity) }
+        run.slotMemory.freed = []
+        let slot = run.slot.activeSlot
+        guard slot != run.slotMemory.charged else { return }
         if let slot { space.slotCounts.add(1, to: slot, isOfRuns: true) }
-        if let former = run.countedSlot { free(former, .admission) }
-        if slot?.isAwaited == true || run.countedSlot?.isAwaited == true {
+        if let former = run.slotMemory.charged { release(former, .admission) }
+        if slot?.isAwaited == true || run.slotMemory.charged?.isAwaited == true {
             change.effects.append(.admissionChanged(run.id.index))
         }
-        run.countedSlot = slot
+        run.slotMemory.charged = slot
     }
 }

@@ -4,15 +4,15 @@ import RaftoralTemporalMessages
 // A parent lends its slot to one child at a time that waits for the same limit and key. The child asks, the parent lends, and the
 // child gives the slot back at its end. Each step is a message, and moves the slot within one entry, so no other run can take it
 // in between. A child whose parent has ended keeps the slot as its own.
-extension Execution {
-    func askParentForSlot() {
-        if let parent = state.parent { send(.ask, to: parent.execution) }
+extension SlotPart {
+    func askParent() {
+        if let parent = run.state.parent { send(.ask, to: parent.execution) }
     }
 
     /// The first child that has asked gets the slot, unless another one has it.
-    func offerSlot() {
-        guard state.lentIndex == 0, let child = state.children.first(where: \.asksForSlot) else { return }
-        let isOffered = state.outbox.contains {
+    func offer() {
+        guard run.state.lentIndex == 0, let child = run.children.open.first(where: \.asksForSlot) else { return }
+        let isOffered = run.outbox.messages.contains {
             if case .loan(let loan) = $0.content { loan.step == .lend } else { false }
         }
         if !isOffered { send(.lend, to: child.execution) }
@@ -20,33 +20,43 @@ extension Execution {
 
     /// The run ends with a borrowed slot. A successor that takes the slot takes the loan, too.
     func repayLoan() {
-        // Its own child has to give the slot back first.
-        guard state.lentIndex == 0 else { return }
-        if let successor, successor.initiator != .cronSchedule, passesSlot(to: successor.state.request) {
-            (successor.state.borrowedIndex, state.borrowedIndex) = (state.borrowedIndex, 0)
+        // The run's own child has to give the slot back first.
+        guard run.state.lentIndex == 0 else { return }
+        if let successor = run.successor, successor.initiator != .cronSchedule, passesSlot(to: successor.state.request)
+        {
+            (successor.state.borrowedIndex, run.state.borrowedIndex) = (run.state.borrowedIndex, 0)
         } else {
-            send(.repay, to: state.parent?.execution ?? execution)
+            send(.repay, to: run.state.parent?.execution ?? run.execution)
         }
     }
 
     /// Whether the run of a reset has the parent and the children with which this run may share its slot.
     func passesLoans(to restored: ExecutionState) -> Bool {
-        if state.borrowedIndex > 0, state.firstRunID != restored.firstRunID { return false }
-        guard state.lentIndex > 0 else { return true }
-        let kept = Set(restored.children.map(\.execution.runID))
-        return state.children.allSatisfy {
+        if run.state.borrowedIndex > 0, run.state.firstRunID != restored.firstRunID { return false }
+        guard run.state.lentIndex > 0 else { return true }
+        let kept = Set(restored.openChildren.map(\.execution.runID))
+        return run.children.open.allSatisfy {
             $0.parentClosePolicy == .abandon || $0.asksForSlot || kept.contains($0.execution.runID)
         }
     }
 
     private func send(_ step: LoanStep, to other: Temporal.WorkflowExecution) {
-        send(OutgoingMessage(content: .loan(SlotLoan(step: step, workflowID: other.workflowID))))
+        run.outbox.send(OutgoingMessage(content: .loan(SlotLoan(step: step, workflowID: other.workflowID))))
     }
+
+    /// The child that has borrowed the slot of this run is lost.
+    package func endLostLoan() {
+        run.state.lentIndex = 0
+        offer()
+    }
+
+    /// The new run of a reset owes the slot in place of this one.
+    func passLoan(toReset next: ExecutionState) { if next.borrowedIndex > 0 { run.state.borrowedIndex = 0 } }
 }
 
-extension ExecutionMachine {
+extension Deliveries {
     func deliver(_ loan: SlotLoan, from sender: Execution, _ change: inout Change) {
-        let receiver = lookUp(workflowID: loan.workflowID)
+        let receiver = engine.lookUp(workflowID: loan.workflowID)
         switch loan.step {
         case .ask: if let receiver { ask(receiver, for: sender, &change) }
         case .lend: lend(from: sender, to: receiver, named: loan.workflowID, &change)
@@ -55,22 +65,21 @@ extension ExecutionMachine {
         }
     }
 
-    /// The place of the child among those of the parent. Nil: it cannot borrow the parent's slot.
+    /// The index of the child among those of the parent, or nil if it cannot borrow the parent's slot.
     private func place(ofBorrower child: Execution, in parent: Execution) -> Int? {
         guard isParent(parent, of: child), child.waitsForLimit, let wanted = child.state.slot,
             let held = parent.state.slot, held.queue.isExactly(wanted.queue),
-            held.isSame(as: wanted) || scope.settings(.admission, held.queue)?.keyLimit == nil,
-            let place = parent.place(ofChild: child.state.parent?.initiatedEventID ?? 0)
+            held.isSame(as: wanted) || engine.scope.settings(.admission, held.queue)?.keyLimit == nil,
+            let place = parent.children.childIndex(ofEvent: child.state.parent?.initiatedEventID ?? 0)
         else { return nil }
-        return parent.state.children[place].parentClosePolicy == .abandon ? nil : place
+        return parent.children.open[place].parentClosePolicy == .abandon ? nil : place
     }
 
     private func ask(_ parent: Execution, for child: Execution, _ change: inout Change) {
         guard let place = place(ofBorrower: child, in: parent) else { return }
-        update(parent, &change) { parent, _ in
-            parent.state.children[place].asksForSlot = true
-            parent.offerSlot()
-            return .done
+        engine.update(parent, &change) { parent, _ in
+            parent.children.setAsksForSlot(true, at: place)
+            parent.slot.offer()
         }
     }
 
@@ -79,37 +88,37 @@ extension ExecutionMachine {
         let borrower = child.flatMap {
             parent.state.lentIndex == 0 && place(ofBorrower: $0, in: parent) != nil ? $0 : nil
         }
-        update(parent, &change) { parent, change in
-            for place in parent.state.children.indices
-            where parent.state.children[place].execution.workflowID.isExactly(workflowID) {
-                parent.state.children[place].asksForSlot = false
+        engine.update(parent, &change) { parent, change in
+            for place in parent.children.open.indices
+            where parent.children.open[place].execution.workflowID.isExactly(workflowID) {
+                parent.children.setAsksForSlot(false, at: place)
             }
-            if borrower == nil { parent.offerSlot() } else { parent.state.lentIndex = change.index }
-            return .done
+            if borrower == nil { parent.slot.offer() } else { parent.state.lentIndex = change.index }
         }
         guard let borrower else { return }
-        update(borrower, &change) { child, change in
-            child.endWait()
+        engine.update(borrower, &change) { child, change in
+            child.slot.endWait()
             (child.state.slot, child.state.borrowedIndex) = (parent.state.slot, change.index)
-            child.scheduleWorkflowTask(&change)
-            return .done
+            child.workflowTask.schedule(&change)
         }
     }
 
     private func repay(from child: Execution, to newest: Execution?, _ change: inout Change) {
         let loan = child.state.borrowedIndex
-        update(child, &change) { child, _ in
+        engine.update(child, &change) { child, _ in
             child.state.borrowedIndex = 0
-            return .done
         }
         // The newest run of the parent's id comes first, because a reset passes the loan on.
-        let lenders = [newest, lookUp(.index(child.state.parent?.run ?? 0))].compactMap { $0 }
+        let lenders = [newest, engine.lookUp(.index(child.state.parent?.run ?? 0))].compactMap { $0 }
         guard let parent = lenders.first(where: { $0.state.lentIndex == loan }) else { return }
-        update(parent, &change) { parent, _ in
+        engine.update(parent, &change) { parent, _ in
             parent.state.lentIndex = 0
-            parent.offerSlot()
-            if !parent.isRunning, parent.state.borrowedIndex > 0 { parent.repayLoan() }
-            return .done
+            parent.slot.offer()
+            if !parent.isRunning, parent.state.borrowedIndex > 0 { parent.slot.repayLoan() }
         }
     }
+}
+
+extension ExecutionState {
+    package func hasBorrowedSlot(of parent: Execution) -> Bool { borrowedIndex == parent.state.lentIndex }
 }

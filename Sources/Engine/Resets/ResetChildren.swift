@@ -5,20 +5,20 @@ import RaftoralTemporalMessages
 struct ResetChildren {
     enum LastRun {
         case found(Execution)
-        /// It has expired, or was deleted.
+        /// The run has expired, or was deleted.
         case gone
         /// A further entry continues the search at this run.
         case unread(runID: String)
     }
 
-    /// By the ids of their first runs.
+    /// The last run of each child, by the id of its first run.
     fileprivate var lastRuns: [String: LastRun] = [:]
     /// The workflow id of a child whose result is unknown. A guess could make its parent do the work again.
     fileprivate(set) var lost: String?
 }
 
 // The run of a reset takes over the children from before the reset point.
-extension ExecutionMachine {
+extension Resets {
     /// Runs of one child that the entry of a reset follows, from the last one that its proposer has found.
     private static let followedRunCountMax = 4
 
@@ -27,14 +27,14 @@ extension ExecutionMachine {
         _ lookUp: (RunName) -> Execution?
     ) -> ResetChildren {
         var (children, budget) = (ResetChildren(), EntryBudget(beside: base))
-        let open = base.openChildren(before: reset.request.workflowTaskFinishEventID)
+        let open = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID)
         // The state also has the children whose starts wait for the end of a workflow task.
-        for (place, child) in (open + base.state.children.map(\.execution)).enumerated() {
+        for (place, child) in (open + base.children.open.map(\.execution)).enumerated() {
             guard !child.runID.isEmpty, children.lastRuns[child.runID] == nil else { continue }
-            let known = (rules.boundsEntries ? reset.lastChildRuns[child.runID] : nil) ?? child.runID
+            let known = (engine.rules.boundsEntries ? reset.lastChildRuns[child.runID] : nil) ?? child.runID
             var last = ResetChildren.LastRun.unread(runID: known)
-            for _ in 0..<(rules.boundsEntries ? Self.followedRunCountMax : .max) {
-                guard case .unread(let runID) = last, !rules.boundsEntries || !budget.isSpent else { break }
+            for _ in 0..<(engine.rules.boundsEntries ? Self.followedRunCountMax : .max) {
+                guard case .unread(let runID) = last, !engine.rules.boundsEntries || !budget.isSpent else { break }
                 last = lastRun(of: child, from: runID, in: namespace, followsIndexes: true) { name in
                     let run = lookUp(name)
                     budget.count(run)
@@ -55,7 +55,7 @@ extension ExecutionMachine {
     ) -> ResetChildren.LastRun {
         func run(_ runID: String) -> Execution? {
             lookUp(RunName(workflowID: child.workflowID, runID: runID, in: namespace.number)).flatMap {
-                isRun($0, of: child.workflowID, in: namespace.number) ? $0 : nil
+                engine.isRun($0, of: child.workflowID, in: namespace.number) ? $0 : nil
             }
         }
         if let newest = run(""), newest.state.firstRunID == child.runID { return .found(newest) }
@@ -66,20 +66,18 @@ extension ExecutionMachine {
     }
 
     func adopt(_ children: ResetChildren, for run: Execution, _ change: inout Change) {
-        let adoptions = run.state.children.compactMap {
+        let adoptions = run.children.open.compactMap {
             adopt($0, children.lastRuns[$0.execution.runID] ?? .gone, for: run, &change)
         }
-        // They come first, because a child takes other messages only from its parent.
-        run.state.outbox.insert(contentsOf: adoptions, at: 0)
+        // The adoptions come first, because a child takes other messages only from its parent.
+        run.outbox.sendFirst(adoptions)
     }
 
     func deliver(_ adoption: Adoption, from parent: Execution, _ change: inout Change) {
-        let last = lastRun(of: adoption.child.execution, from: adoption.runID, in: scope, followsIndexes: false, lookUp)
-        update(parent, &change) { parent, change in
-            guard let next = adopt(adoption.child, last, for: parent, &change) else { return .done }
-            parent.state.outbox.insert(next, at: 0)
-            parent.didChangeOutbox()
-            return .done
+        let last = lastRun(
+            of: adoption.child.execution, from: adoption.runID, in: engine.scope, followsIndexes: false, engine.lookUp)
+        engine.update(parent, &change) { parent, change in
+            if let next = adopt(adoption.child, last, for: parent, &change) { parent.outbox.sendFirst([next]) }
         }
     }
 
@@ -93,27 +91,26 @@ extension ExecutionMachine {
         }
         guard case .found(let last) = last else { return nil }
         if let event = last.history.event(last.history.count)?.attributes,
-            let end = last.childEnd(event, child.initiatedEventID)
+            let end = last.children.childEnd(event, child.initiatedEventID)
         {
-            run.childEnded(end, &change)
+            run.children.didEnd(end, &change)
             return nil
         }
-        update(last, &change) { child, _ in
+        engine.update(last, &change) { child, _ in
             // A later reset may have taken the child already.
             if child.state.parent?.run ?? 0 < run.id.index { child.state.parent?.run = run.id.index }
-            if rules.lendsSlots, child.waitsForLimit { child.askParentForSlot() }
-            return .done
+            if engine.rules.lendsSlots, child.waitsForLimit { child.slot.askParent() }
         }
         return nil
     }
 }
 
-extension Execution {
+extension ResetPart {
     /// The children from before event `finishID` whose ends the history does not have.
     package func openChildren(before finishID: Int64) -> [Temporal.WorkflowExecution] {
         var (started, ended): ([(initiatedID: Int64, child: Temporal.WorkflowExecution?)], Set<Int64>) = ([], [])
-        for id in 1...history.count {
-            let event = history.event(id)?.attributes
+        for id in 1...run.history.count {
+            let event = run.history.event(id)?.attributes
             if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
             {
                 started.append((child.initiatedEventID, child.workflowExecution))

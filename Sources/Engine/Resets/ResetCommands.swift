@@ -9,7 +9,7 @@ extension ExecutionCommand.Reset: EngineCommand {
         in namespace: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs
     ) {
         var histories: [LogIndex] = []
-        engine.readRuns(of: self, in: namespace) {
+        engine.resets.readRuns(of: self, in: namespace) {
             engine.need($0, at: milliseconds, &needs)
         } hasHistory: { run in
             if !run.history.isWhole { histories.append(run.id.index) }
@@ -19,7 +19,7 @@ extension ExecutionCommand.Reset: EngineCommand {
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
+        try engine.resets.apply(self, &change)
     }
 }
 

@@ -1,79 +1,86 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// Resets: a new run continues from an earlier workflow task of another one, with the signals and updates that came after it.
-extension ExecutionMachine {
+extension ExecutionMachine { var resets: Resets { Resets(engine: self) } }
+
+/// Resets: a new run continues from an earlier workflow task of another one, with the signals and updates that came after it.
+struct Resets {
+    let engine: ExecutionMachine
+
     func apply(
         _ reset: ExecutionCommand.Reset, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let request = reset.request
-        let forgotten = try resetPieces.takeRuns(of: reset)
+        let forgotten = try engine.resetPieces.takeRuns(of: reset)
         guard let workflowID = request.workflowExecution?.workflowID, !workflowID.isEmpty else {
             throw .invalid("WorkflowId is not set on request.")
         }
-        let newest = lookUp(workflowID: workflowID)
-        if let newest, !request.requestID.isEmpty, rules.isSame(newest.state.resetRequestID, request.requestID) {
+        let newest = engine.lookUp(workflowID: workflowID)
+        if let newest, !request.requestID.isEmpty, engine.rules.isSame(newest.state.resetRequestID, request.requestID) {
             return .started(newest.id.index, runID: newest.state.runID, isNew: true)
         }
         let chain = try chain(of: reset, forgotten)
         let base = chain[0]
         let finishID = min(request.workflowTaskFinishEventID, base.history.nextEventID)
-        guard let point = ResetPoint(before: request.workflowTaskFinishEventID, of: base, rules) else {
+        guard let point = ResetPoint(before: request.workflowTaskFinishEventID, of: base, engine.rules) else {
             throw .invalid(
                 "event \(request.workflowTaskFinishEventID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
             )
         }
-        try requireCapacity(replacing: newest?.isRunning == true ? 1 : 0, change)
-        let children = findChildren(of: base, for: reset, in: scope, lookUp)
+        try engine.requireCapacity(replacing: newest?.isRunning == true ? 1 : 0, change)
+        let children = findChildren(of: base, for: reset, in: engine.scope, engine.lookUp)
         if let lost = children.lost { throw .resultUnknown(ofChild: lost) }
         try requireRoom(for: chain, request)
-        var restored = base.restored(before: finishID, reset, change)
-        try base.giveSlot(to: &restored, replacing: newest, rules)
-        let optionEvents = try restored.takeOptions(of: base.state, request, in: scope)
-        // Its parent may have been reset since.
+        var restored = base.reset.restored(before: finishID, reset, change)
+        try base.slot.give(to: &restored, replacing: newest, engine.rules)
+        let optionEvents = try restored.takeOptions(of: base.state, request, in: engine.scope)
+        // The run's parent may have been reset since.
         if let newest, newest.state.firstRunID == base.state.firstRunID { restored.parent = newest.state.parent }
         // Callers that were attached after the reset point wait, too.
         let last = newest.flatMap { $0.state.firstRunID == base.state.firstRunID ? $0 : nil } ?? base
-        restored.callbacks = last.inheritedCallbacks
-        if rules.resendsCallbacks, last.state.callbacks.contains(where: \.isLost) {
-            update(last, &change) { last, _ in last.dismissInheritedCallbacks() }
+        last.callbacks.pass(toReset: &restored)
+        if engine.rules.resendsCallbacks, last.callbacks.all.contains(where: \.isLost) {
+            engine.update(last, &change) { last, _ in last.callbacks.dismissInherited() }
         }
-        if run(base.id.index) != nil {
-            update(base, &change) { base, change in base.handOver(to: &restored, change) }
+        if engine.run(base.id.index) != nil {
+            engine.update(base, &change) { base, change in base.reset.handOver(to: &restored, change) }
         }
         // The end of a run makes the machine forget others, and children of this one may be among them.
         change.evicts = false
         // Their callers may have heard that they are admitted, although the history does not have them yet.
-        let keepsUpdates = rules.resetsKeepRequests && request.reapplies(.workflowExecutionUpdateAdmitted)
-        let admitted = keepsUpdates ? chain[chain.count - 1].state.updates.filter { $0.request != nil } : []
+        let keepsUpdates = engine.rules.resetsKeepRequests && request.reapplies(.workflowExecutionUpdateAdmitted)
+        let admitted = keepsUpdates ? chain[chain.count - 1].updates.all.filter { $0.phase == .admitted } : []
         // First, because it puts the signals into the history that have waited for the end of a workflow task.
         if let newest, newest.isRunning {
-            if restored.borrowedIndex > 0 { newest.state.borrowedIndex = 0 }
-            update(newest, &change) { $0.terminate(forResetOf: base, request.reason, &$1) }
+            newest.slot.passLoan(toReset: restored)
+            engine.update(newest, &change) { $0.reset.terminate(forResetOf: base, request.reason, &$1) }
         }
-        let run = insert(restored, change)
+        let run = engine.insert(restored, change)
         run.history = base.history.prefix(through: finishID - 1)
-        run.countExternalPayloads(inheritedFrom: base)
+        run.externalPayloads.count(inheritedFrom: base)
         run.state.hasCorrectedChain = base.state.hasCorrectedChain
-        scheduler?.didResume(run, at: change.now)
-        return update(run, &change) { run, change in
-            run.failTask(at: point, of: base, request.reason, change)
+        engine.scheduler?.didResume(run, at: change.now)
+        return engine.update(run, &change) { run, change in
+            run.reset.failTask(at: point, of: base, request.reason, change)
             for later in chain {
                 for id in (later === base ? finishID : 1)..<later.history.nextEventID {
                     guard let event = later.history.event(id), let attributes = event.attributes else { continue }
-                    if later === base { run.reapply(answer: attributes, change) }
+                    if later === base { run.reset.reapply(answer: attributes, change) }
                     if later === base, !request.resetReapplyExcludeTypes.contains(.nexus) {
-                        run.reapply(operationEvent: event, change)
+                        run.operations.reapply(operationEvent: event, change)
                     }
-                    if request.reapplies(attributes.eventType) { run.reapply(input: attributes, event.links, change) }
-                    if rules.resetsKeepRequests { run.reapply(joinedStart: attributes, event.links, change) }
+                    if request.reapplies(attributes.eventType) {
+                        run.reset.reapply(input: attributes, event.links, change)
+                    }
+                    if engine.rules.resetsKeepRequests {
+                        run.reset.reapply(joinedStart: attributes, event.links, change)
+                    }
                 }
             }
             for (event, links) in optionEvents { run.append(event, change, links: links) }
-            for update in admitted where !run.knowsUpdate(update.updateID, rules) { run.state.updates.append(update) }
+            run.updates.inherit(admitted, engine.rules)
             adopt(children, for: run, &change)
-            run.didChangeOutbox()
-            run.scheduleWorkflowTask(&change)
+            run.workflowTask.schedule(&change)
             return .started(run.id.index, runID: run.state.runID, isNew: true)
         }
     }
@@ -84,10 +91,11 @@ extension ExecutionMachine {
     {
         var brought = brought.compactMap { run in
             try? Execution(
-                of: ExecutionState(stored: run.state), id: RunID(group: group, index: run.run), history: run.history)
+                of: ExecutionState(stored: run.state), id: RunID(group: engine.group, index: run.run),
+                history: run.history)
         }[...]
-        if rules.readsStore {
-            let chain = storedChain(of: reset, in: scope, lookUp) { _ in true }
+        if engine.rules.readsStore {
+            let chain = storedChain(of: reset, in: engine.scope, engine.lookUp) { _ in true }
             guard let base = chain.runs.first else { throw .notFound("workflow execution not found") }
             // A proposer that still followed level 6 has brought the base.
             guard chain.isWhole, brought.first?.id != base.id else { throw .outdated }
@@ -98,7 +106,7 @@ extension ExecutionMachine {
         var next: String? = wanted.runID
         while let runID = next {
             // Runs are forgotten in the order of their ends, so the forgotten ones come first.
-            guard let run = lookUp(workflowID: wanted.workflowID, runID: runID) ?? brought.popFirst() else {
+            guard let run = engine.lookUp(workflowID: wanted.workflowID, runID: runID) ?? brought.popFirst() else {
                 throw .outdated
             }
             chain.append(run)
@@ -116,14 +124,14 @@ extension ExecutionMachine {
         let wanted = reset.request.workflowExecution ?? Temporal.WorkflowExecution()
         let hasBrought =
             !reset.forgotten.isEmpty || reset.pieceByteCount > 0
-            || rules.resetsSkipDeletedRuns && !reset.nextRunID.isEmpty
+            || engine.rules.resetsSkipDeletedRuns && !reset.nextRunID.isEmpty
         var (runs, next): ([Execution], String?) = ([], wanted.runID)
         while let runID = next {
-            guard runs.count < (rules.boundsEntries ? 3 : 8) else { return (runs, false) }
+            guard runs.count < (engine.rules.boundsEntries ? 3 : 8) else { return (runs, false) }
             guard
                 let run = lookUp(RunName(workflowID: wanted.workflowID, runID: runID, in: namespace.number)),
-                isRun(run, of: wanted.workflowID, in: namespace.number)
-            else { return (runs, rules.resetsSkipDeletedRuns) }
+                engine.isRun(run, of: wanted.workflowID, in: namespace.number)
+            else { return (runs, engine.rules.resetsSkipDeletedRuns) }
             guard hasHistory(run) else { return (runs, false) }
             next = runs.isEmpty && hasBrought ? (reset.nextRunID.isEmpty ? nil : reset.nextRunID) : run.continuedRunID
             runs.append(run)
@@ -147,7 +155,7 @@ extension ExecutionMachine {
         throws(ExecutionRejection)
     {
         let finishID = min(request.workflowTaskFinishEventID, chain[0].history.nextEventID)
-        // With room for the events of the reset itself, and of the first workflow task.
+        // The count leaves room for the events of the reset itself, and of the first workflow task.
         var count = finishID + 8 + Int64(request.postResetOperations.count)
         var byteCount =
             chain[0].history.slice(from: 1, through: finishID).count + request.reason.utf8.count + (64 << 10)
@@ -161,7 +169,7 @@ extension ExecutionMachine {
                     && (event.answeredMessage ?? event.endedChild ?? event.answeredOperation ?? finishID) < finishID
                 guard
                     isAnswer || request.reapplies(event.eventType)
-                        || rules.resetsKeepRequests && event.joinedStart != nil
+                        || engine.rules.resetsKeepRequests && event.joinedStart != nil
                 else { continue }
                 count += 1
                 byteCount += run.history.slice(from: id, through: id).count
@@ -176,69 +184,55 @@ extension ExecutionMachine {
     }
 }
 
-extension Execution {
-    /// Of the run that has continued this one as new.
-    public var continuedRunID: String? { state.status == .continuedAsNew ? nextRunID : nil }
+extension Execution { package var reset: ResetPart { ResetPart(run: self) } }
 
-    /// The run that has continued this one as new, retried it, or followed it by cron.
-    public var nextRunID: String? { history.event(history.count)?.attributes?.nextRunID }
+/// The reset points of a run, and what a reset does to the old run and to the new one.
+/// - State: `resetPoints`, `buildPlace`.
+package struct ResetPart: RunPart {
+    package let run: Execution
 
-    /// What the run was just before event `finishID`. Its timeouts begin again.
+    package var points: [Temporal.ResetPointInfo] { run.state.resetPoints }
+    /// The position in `points`, from 1, of the build that has completed the last workflow task.
+    package var buildNumber: Int32 { run.state.buildPlace }
+    var byteCount: Int { points.count * 200 }
+
+    /// The state that the run had just before event `finishID`. Its timeouts begin again.
     fileprivate func restored(
         before finishID: Int64, _ reset: ExecutionCommand.Reset, _ change: borrowing Change
     ) -> ExecutionState {
-        let timeout = request.workflowExecutionTimeout.milliseconds
+        let timeout = run.request.workflowExecutionTimeout.milliseconds
         var restored = ExecutionState(
-            runID: reset.runID, request: request, status: .running, startedMilliseconds: change.now, nextAttempt: 1,
-            firstTaskMilliseconds: change.now, firstRunID: state.firstRunID,
-            chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + timeout, attempt: state.attempt,
-            parent: state.parent,
-            root: state.root, lastCompletionResult: state.lastCompletionResult,
+            runID: reset.runID, request: run.request, status: .running, startedMilliseconds: change.now, nextAttempt: 1,
+            firstTaskMilliseconds: change.now, firstRunID: run.state.firstRunID,
+            chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + timeout, attempt: run.state.attempt,
+            parent: run.state.parent,
+            root: run.state.root, lastCompletionResult: run.state.lastCompletionResult,
             resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
-        if change.rules.resetsKeepRequests {
-            restored.signalRequestIDs = Array(state.signalRequestIDs.prefix(Int(state.inheritedSignalCount)))
-            restored.inheritedSignalCount = state.inheritedSignalCount
-        }
-        for id in 1..<finishID { if let event = history.event(id) { restored.replay(event, now: change.now) } }
-        restored.resetPoints = state.resetPoints.filter {
-            $0.runID != state.runID || $0.firstWorkflowTaskCompletedID < finishID
+        if change.rules.resetsKeepRequests { run.signals.passInheritedIDs(toReset: &restored) }
+        for id in 1..<finishID { if let event = run.history.event(id) { restored.replay(event, now: change.now) } }
+        restored.resetPoints = run.state.resetPoints.filter {
+            $0.runID != run.state.runID || $0.firstWorkflowTaskCompletedID < finishID
         }
         return restored
     }
 
     /// The undelivered messages from before the reset point belong to the new run.
     fileprivate func handOver(to restored: inout ExecutionState, _ change: borrowing Change) -> ExecutionResult {
-        for (place, message) in restored.outbox.enumerated() {
-            guard let own = state.outbox.firstIndex(where: { $0.initiatedEventID == message.initiatedEventID }) else {
-                continue
-            }
-            restored.outbox[place] = state.outbox.remove(at: own)
-        }
-        didChangeOutbox()
-        // An ended run may still try to cancel an operation that the new run awaits.
-        if !isRunning {
-            let awaited = Set(restored.operations.map(\.scheduledEventID))
-            state.operations.removeAll { awaited.contains($0.scheduledEventID) }
-        }
-        state.resetRun = change.index
-        if change.rules.recordsDetails { state.resetRunID = restored.runID }
+        run.outbox.pass(toReset: &restored)
+        run.operations.pass(toReset: restored)
+        run.state.resetRun = change.index
+        if change.rules.recordsDetails { run.state.resetRunID = restored.runID }
         return .done
     }
 
-    /// When the new run takes the place of this one, its parent continues to wait. Only the run that is reset spares its children.
+    /// When the new run replaces this one, its parent continues to wait. Only the run that is reset spares its children.
     fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) -> ExecutionResult
     {
-        if self === base { for place in state.children.indices { state.children[place].parentClosePolicy = .abandon } }
-        // The new run has the callbacks.
-        let callbacks = state.callbacks
-        if state.firstRunID == base.state.firstRunID { state.callbacks = [] }
-        let result = terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
-        if state.firstRunID == base.state.firstRunID {
-            state.callbacks = callbacks
-            state.outbox.removeAll { if case .childEnd = $0.content { true } else { false } }
-            didChangeOutbox()
-        }
-        return result
+        if run === base { run.children.abandonAll() }
+        let request = Temporal.TerminateWorkflowExecutionRequest(reason: reason, identity: ExecutionMachine.identity)
+        guard run.state.firstRunID == base.state.firstRunID else { return run.terminate(request, &change) }
+        defer { run.outbox.dropReportToParent() }
+        return run.callbacks.withoutTriggering { run.terminate(request, &change) }
     }
 
     fileprivate func failTask(at point: ResetPoint, of base: Execution, _ reason: String, _ change: borrowing Change) {
@@ -248,25 +242,24 @@ extension Execution {
                 message: reason, failureInfo: change.rules.recordsDetails ? .resetWorkflowFailureInfo([]) : nil
             ).encoded(), identity: ExecutionMachine.identity,
             baseRunID: base.state.runID,
-            newRunID: state.runID)
-        if let scheduled = point.unstoredEvent { append(scheduled, change) }
+            newRunID: run.state.runID)
+        if let scheduled = point.unstoredEvent { run.append(scheduled, change) }
         if point.startedEventID == nil {
-            failed.startedEventID = append(
+            failed.startedEventID = run.append(
                 .workflowTaskStartedEventAttributes(
                     .init(scheduledEventID: point.scheduledEventID, identity: ExecutionMachine.identity)), change)
         }
-        append(.workflowTaskFailedEventAttributes(failed), change)
+        run.append(.workflowTaskFailedEventAttributes(failed), change)
     }
 
-    /// What became of a message or a child from before the reset point. So the message is not sent again.
+    /// Repeats the answer to a message, or the end of a child, from before the reset point. So the message is not sent again.
     fileprivate func reapply(answer: Temporal.HistoryEvent.Attributes, _ change: borrowing Change) {
-        if let id = answer.answeredMessage, let place = state.outbox.firstIndex(where: { $0.initiatedEventID == id }) {
-            state.outbox.remove(at: place)
-        } else if answer.endedChild.flatMap(place(ofChild:)) == nil {
-            return
-        }
+        guard
+            answer.answeredMessage.flatMap(run.outbox.remove) != nil
+                || answer.endedChild.flatMap(run.children.childIndex) != nil
+        else { return }
         var activities: [Int64: Int64] = [:]
-        appendLinked(answer, &activities, change)
+        run.appendLinked(answer, &activities, change)
     }
 
     /// A repetition of a start that has joined the run must find the new one. Its callbacks are inherited already.
@@ -274,10 +267,12 @@ extension Execution {
         joinedStart event: Temporal.HistoryEvent.Attributes, _ links: [[UInt8]], _ change: borrowing Change
     ) {
         guard let joined = event.joinedStart else { return }
-        let eventID = append(event, change, links: links)
+        let eventID = run.append(event, change, links: links)
         // The starts that joined a whole chain may be more than one run may have.
-        if state.attachedRequests.count >= Self.attachedRequestCountMax { state.attachedRequests.removeFirst() }
-        state.didAttach(joined.attachedRequestID, eventID: eventID)
+        if run.state.attachedRequests.count >= Execution.attachedRequestCountMax {
+            run.state.attachedRequests.removeFirst()
+        }
+        run.state.didAttach(joined.attachedRequestID, eventID: eventID)
     }
 
     /// A signal, or an update, which is validated and carried out again.
@@ -285,23 +280,38 @@ extension Execution {
         let bytes: [UInt8]
         switch input {
         case .workflowExecutionSignaledEventAttributes(let signal):
-            remember(signal: signal.requestID, change)
-            append(input, change, links: links)
+            run.signals.remember(signal.requestID, change)
+            run.append(input, change, links: links)
             return
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted): bytes = accepted.acceptedRequest
         case .workflowExecutionUpdateAdmittedEventAttributes(let admitted): bytes = admitted.request
         default: return
         }
-        guard let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
-            !knowsUpdate(updateID, change.rules)
-        else { return }
-        let eventID = append(
-            .workflowExecutionUpdateAdmittedEventAttributes(.init(request: bytes, origin: .reapply)), change)
-        state.updates.append(
-            WorkflowUpdate(
-                updateID: updateID, request: request, admittedEventID: eventID,
-                nexusContext: request.propagatedNexusSerializationContext))
+        run.updates.reapply(bytes, change)
     }
+
+    /// Operators reset to the first task that a bad build has completed.
+    func addPoint(
+        _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ completedID: Int64, _ change: borrowing Change
+    ) {
+        run.state.buildPlace = 0
+        let build = run.version.ofLastTask.isUnversioned ? request.build?.buildID ?? "" : run.version.ofLastTask.build
+        guard !build.isEmpty, Validation.name(build, "BuildId") == nil else { return }
+        if let place = run.state.resetPoints.firstIndex(where: { $0.buildID == build }) {
+            run.state.buildPlace = Int32(place + 1)
+            return
+        }
+        if run.state.resetPoints.count == Self.resetPointCountMax { run.state.resetPoints.removeFirst() }
+        run.state.resetPoints.append(
+            Temporal.ResetPointInfo(
+                runID: run.state.runID,
+                firstWorkflowTaskCompletedID: completedID, createTime: Temporal.Timestamp(milliseconds: change.now),
+                resettable: true, buildID: build))
+        run.state.buildPlace = Int32(run.state.resetPoints.count)
+    }
+
+    /// Reset points that a run keeps. The oldest is dropped first.
+    private static var resetPointCountMax: Int { 20 }
 }
 
 extension Temporal.HistoryEvent.Attributes {

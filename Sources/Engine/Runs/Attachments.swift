@@ -8,16 +8,16 @@ extension Execution {
     /// A repetition of such a start finds this run, also after its end.
     public func hasAttached(_ requestID: String) -> Bool {
         state.attachedRequests.contains { $0.requestID.isExactly(requestID) }
-            || state.callbacks.contains { $0.isAttached && $0.requestID.isExactly(requestID) }
+            || callbacks.all.contains { $0.isAttached && $0.requestID.isExactly(requestID) }
     }
 
     func attach(
         _ start: Temporal.StartWorkflowExecutionRequest, _ options: Temporal.OnConflictOptions, _ change: inout Change
     ) throws(ExecutionRejection) {
-        if isTaskProtected { throw .closing }
+        if workflowTask.isProtected { throw .closing }
         let requestID = options.attachRequestID ? start.requestID : ""
         let callbacks = options.attachCompletionCallbacks ? start.completionCallbacks : []
-        try requireRoom(for: callbacks)
+        try self.callbacks.requireRoom(for: callbacks)
         if !requestID.isEmpty {
             guard state.attachedRequests.count < Self.attachedRequestCountMax else {
                 throw .precondition(
@@ -26,7 +26,7 @@ extension Execution {
             }
             state.attachedRequests.append(AttachedRequest(requestID: requestID))
         }
-        register(callbacks, requestID: requestID, isAttached: true, change)
+        self.callbacks.register(callbacks, requestID: requestID, isAttached: true, change)
         record(
             [
                 .workflowExecutionOptionsUpdatedEventAttributes(
@@ -38,7 +38,7 @@ extension Execution {
 }
 
 extension ExecutionState {
-    /// The event of an attachment has got its place in the history.
+    /// The event of an attachment has entered the history.
     mutating func didAttach(_ requestID: String, eventID: Int64) {
         guard !requestID.isEmpty else { return }
         if let place = attachedRequests.lastIndex(where: { $0.requestID.isExactly(requestID) }) {

@@ -2,81 +2,63 @@ import RaftoralBase
 import RaftoralModel
 import RaftoralTemporalMessages
 
-/// A run that SDK workers advance. Its rules stand in the other files of this module, one for each feature.
+/// One run: its identity, its stored state and its history. Its `RunPart`s have the rules of the features.
 public final class Execution {
     public let id: RunID
-    /// A function inside a node executes it, and no worker.
+    /// Swift code inside a node executes the run, and no worker.
     public let isFunction: Bool
     package let kind: RunKind
-    /// Without its activities and timers, which the next two have.
+    /// The stored state, without the open activities and timers. `wholeState` has those, too.
     public internal(set) var state: ExecutionState
-    public internal(set) var activities: PendingList<PendingActivity>
-    public internal(set) var timers: PendingList<PendingTimer>
     public internal(set) var history = EventLog()
-    /// Of its state and its whole history, about.
+    /// The estimated size of the state and the whole history.
     private(set) var byteCount = 0
     /// The run as the runtimes of nodes know it; nil when workers execute it. An ended one is without its records.
     public internal(set) var function: WorkflowRun?
-    /// The owner under which the machine has it.
-    var knownOwner: RunOwner?
-    /// What the runtimes have to hear of.
-    var functionEffects: [Effect] = []
-    /// What begins in the same step in which this run has ended.
+    /// The run that begins in the same entry in which this one has ended.
     var successor: Successor?
-    /// The machine has taken note of its end.
+    /// The engine's totals count the run as ended.
     var isCountedAsClosed = false
-    /// The deadline under which the machine has it.
+    /// The deadline that the engine's heap has for this run.
     var knownDeadline: Int64?
-    /// Events that a store has, or has been given.
+    /// The number of events that the store has, or has been given.
     var storedEventCount: Int64 = 0
-    /// Its place in this node's cache.
     var cached = RunCache.Entry()
-    /// Below level 7: entries find it no more.
+    /// Below level 7: entries no longer find the run.
     package internal(set) var isForgotten = false
     /// Nil outside a machine, and when the namespace has been deleted before the run was fetched.
     package internal(set) var space: Namespace?
-    /// Of the payloads of buffered events.
+    /// Cached size of the payloads of the buffered events.
     private(set) var bufferedByteCount = 0
-    /// Of what rarely changes.
+    /// Cached size of the start request.
     private var requestByteCount = 0
-    /// Of the messages in the outbox.
-    private(set) var outboxByteCount = 0
-    /// Of `state.signalRequestIDs`; and the same ids, once there are many.
-    var signalIDByteCount = 0
-    var signalIndex: Set<UTF8Key>?
-    /// Attempts that waited for a worker and wait no more, until the machine has made effects of them.
-    var withdrawnActivities: [Int64] = []
-    /// When the machine last took note of it.
-    var hasOperations: Bool
-    /// Of attempts that are over, until the machine has counted them.
-    var freedSlots: [Slot] = []
-    /// Under which the machine has counted it.
-    var countedSlot: Slot?
-    var countedVersion = VersionUse.unversioned
+    // Some parts keep values beside the stored state.
+    var activityMemory = ActivityPart.Memory()
+    var timerMemory = PendingList<PendingTimer>()
+    var signalMemory = SignalPart.Memory()
+    var outboxMemory = OutboxPart.Memory()
+    var operationMemory = OperationPart.Memory()
+    var slotMemory = SlotPart.Memory()
+    var versionMemory = VersionPart.Memory()
+    var swiftMemory = SwiftPart.Memory()
     package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespace)
 
     init(id: RunID, state: ExecutionState) {
         self.id = id
         self.state = state
         isFunction = state.function != nil
-        hasOperations = !state.operations.isEmpty
         kind = state.kind
-        activities = PendingList(state.activities)
-        timers = PendingList(state.timers)
-        self.state.activities = []
-        self.state.timers = []
-        for id in state.signalRequestIDs { signalIDByteCount += id.utf8.count }
-        didChangeOutbox()
+        reduceParts((), Parts.Load())
         requestByteCount = state.request.byteCount
         for event in state.bufferedEvents { bufferedByteCount += event.attributes?.payloadByteCount ?? 0 }
     }
 
-    /// As it is stored.
+    /// The state as the store keeps it.
     public var wholeState: ExecutionState {
         if activities.isEmpty, timers.isEmpty { return state }
         var whole = state
-        if !activities.isEmpty { whole.activities = Array(activities) }
-        if !timers.isEmpty { whole.timers = Array(timers) }
+        activities.store(in: &whole)
+        timers.store(in: &whole)
         return whole
     }
 
@@ -89,9 +71,6 @@ public final class Execution {
     public var execution: Temporal.WorkflowExecution {
         Temporal.WorkflowExecution(workflowID: request.workflowID, runID: state.runID)
     }
-
-    /// A worker has the workflow task: what happens meanwhile gets its place in the history when the task ends.
-    var isTaskOut: Bool { state.workflowTask?.startedIndex ?? 0 > 0 }
 
     // MARK: - Events
 
@@ -109,7 +88,7 @@ public final class Execution {
         _ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change
     ) -> Temporal.HistoryEvent.Attributes {
         guard change.rules.fillsAllFields else { return attributes }
-        countExternalPayloads(in: attributes)
+        externalPayloads.count(in: attributes)
         return attributes.naming(namespaceID)
     }
 
@@ -120,25 +99,22 @@ public final class Execution {
         needsWorker: Bool = true, _ change: inout Change
     ) {
         var time = firstTime
-        if isTaskOut, !change.injectedBugs.appendsDuringTasks {
+        if workflowTask.isStarted, !change.injectedBugs.appendsDuringTasks {
             for attributes in events { buffer(attributes, time: time.take(), links: links, change) }
             if state.bufferedEvents.count > Self.bufferedEventCountMax || bufferedByteCount > Self.bufferedByteCountMax
             {
-                takeBackWorkflowTask(&change)
+                workflowTask.interrupt(&change)
             }
             return
         }
-        let isTransient = state.workflowTask?.isTransient == true
-        // The ids of a further attempt's events are taken by these.
-        if isTransient { state.workflowTask = nil }
+        let isTransient = workflowTask.dropIfTransient()
         var startedIDs: [Int64: Int64] = [:]
         for attributes in events { appendLinked(attributes, &startedIDs, change, time: time.take(), links: links) }
-        if isFunction, events.contains(where: \.isMessage) { cancelWaitTimers(change) }
-        if isTransient { state.nextAttempt = 1 }
-        if needsWorker || isTransient { scheduleWorkflowTask(&change) }
+        if isFunction, events.contains(where: \.isMessage) { swift.cancelWaitTimers(change) }
+        if needsWorker || isTransient { workflowTask.schedule(&change) }
     }
 
-    /// The event gets its place after the commands of the workflow task.
+    /// The event enters the history after the commands of the workflow task.
     func buffer(
         _ attributes: Temporal.HistoryEvent.Attributes, time: Temporal.Timestamp? = nil, links: [[UInt8]] = [],
         _ change: borrowing Change
@@ -151,7 +127,7 @@ public final class Execution {
         bufferedByteCount += attributes.payloadByteCount
     }
 
-    /// Gives the buffered events their places: those that end an activity or a child come behind the others. Returns whether there were any.
+    /// Adds the buffered events to the history, the ends of activities and children last. Returns whether there were any.
     func flushBufferedEvents(_ change: borrowing Change) -> Bool {
         let events = state.bufferedEvents
         guard !events.isEmpty else { return false }
@@ -179,9 +155,8 @@ public final class Execution {
         if let activity = attributes.endedActivity, let started = startedIDs[activity] {
             attributes.setStartedEventID(started)
         }
-        if let place = attributes.endedChild.flatMap(place(ofChild:)) {
-            attributes.setStartedEventID(state.children[place].startedEventID)
-            state.children.remove(at: place)
+        if let child = attributes.endedChild.flatMap(children.remove) {
+            attributes.setStartedEventID(child.startedEventID)
         }
         let eventID = add(attributes, at: time?.milliseconds ?? change.now, index: taskID(change), links: links)
         if case .workflowExecutionOptionsUpdatedEventAttributes(let options) = attributes {
@@ -190,15 +165,12 @@ public final class Execution {
         if case .activityTaskStartedEventAttributes(let started) = attributes {
             startedIDs[started.scheduledEventID] = eventID
         }
-        if case .childWorkflowExecutionStartedEventAttributes(let started) = attributes,
-            let place = place(ofChild: started.initiatedEventID)
-        {
-            state.children[place].startedEventID = eventID
-            state.children[place].execution.runID = started.workflowExecution?.runID ?? ""
+        if case .childWorkflowExecutionStartedEventAttributes(let started) = attributes {
+            children.didRecord(started, eventID: eventID)
         }
     }
 
-    /// For the events that the entry adds. 0: they have none.
+    /// The `task_id` of the events that the entry adds, or 0 if they have none.
     func taskID(_ change: borrowing Change) -> LogIndex { change.rules.numbersChanges || isFunction ? change.index : 0 }
 
     /// - Parameter index: of the log entry that brings the event.
@@ -218,11 +190,51 @@ public final class Execution {
         }
         event.taskID = Int64(index.rawValue)
         history.append(event)
-        if isFunction { follow(event) }
+        if isFunction { swift.follow(event) }
         return event.eventID
     }
 
     // MARK: - The end
+
+    /// A second request changes nothing.
+    func requestCancel(
+        _ request: Temporal.RequestCancelWorkflowExecutionRequest, _ change: inout Change,
+        from other: Temporal.WorkflowExecution? = nil, initiatedEventID: Int64 = 0
+    ) -> ExecutionResult {
+        guard !state.isCancelRequested else { return .done }
+        state.isCancelRequested = true
+        // A Swift workflow that has not begun has nothing to undo.
+        if isFunction, state.firstTaskMilliseconds > change.now {
+            close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
+            return .done
+        }
+        endBackoff(change)
+        record(
+            [
+                .workflowExecutionCancelRequestedEventAttributes(
+                    Temporal.WorkflowExecutionCancelRequestedEventAttributes(
+                        cause: request.reason, externalInitiatedEventID: initiatedEventID,
+                        externalWorkflowExecution: other,
+                        identity: request.identity))
+            ], links: request.links, &change)
+        // A run that waits for a limit has not begun either.
+        if waitsForLimit, change.rules.cancelsWaitingRuns {
+            close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
+        }
+        return .done
+    }
+
+    func terminate(
+        _ request: Temporal.TerminateWorkflowExecutionRequest, _ change: inout Change
+    ) -> ExecutionResult {
+        closeForcibly(
+            .terminated,
+            .workflowExecutionTerminatedEventAttributes(
+                Temporal.WorkflowExecutionTerminatedEventAttributes(
+                    reason: request.reason, details: request.details, identity: request.identity)),
+            links: request.links, &change)
+        return .done
+    }
 
     /// The run is over; nothing of it is under way any more.
     func close(
@@ -230,40 +242,17 @@ public final class Execution {
         links: [[UInt8]] = [], _ change: borrowing Change
     ) {
         append(attributes, change, links: links)
-        notifyParentAndChildren(attributes)
-        if !state.callbacks.isEmpty {
-            triggerCallbacks(of: nil, change)
-            triggerCallbacks(change)
-        }
-        if !state.operations.isEmpty { keepCancellations(change) }
-        endWait()
-        if state.borrowedIndex > 0 { repayLoan() }
+        children.notifyParentAndChildren(attributes)
         state.status = status
         state.closedMilliseconds = change.now
         state.closedIndex = change.index
         state.eventCount = history.count
         state.historyByteCount = Int64(history.byteCount)
-        state.workflowTask = nil
-        state.trouble = nil
-        if !activities.isEmpty {
-            for activity in activities {
-                withdraw(activity)
-                if !keepLingering(activity, at: status, change) { freeSlot(of: activity) }
-            }
-            if change.rules.recordsDetails { state.abandonedActivities = Array(activities) }
-            activities = PendingList()
-        }
-        timers = PendingList()
-        // What has waited for room may be void now.
-        state.outboxMilliseconds = 0
-        state.children = []
         state.bufferedEvents = []
         bufferedByteCount = 0
-        for place in state.updates.indices {
-            (state.updates[place].request, state.updates[place].attachedRequests) = (nil, [])
-        }
-        keepSignalIDs(last: recentSignalCount(change))
         state.expiresMilliseconds = 0
+        reduceParts((), Parts.Close(change: copy change))
+        invariant(!isRunning && workflowTask.phase == .idle && activities.isEmpty, "an ended run has no task")
     }
 
     /// Ends the run from outside. A workflow task that is out ends with it.
@@ -271,18 +260,7 @@ public final class Execution {
         _ status: Temporal.WorkflowExecutionStatus, _ attributes: Temporal.HistoryEvent.Attributes,
         links: [[UInt8]] = [], _ change: inout Change
     ) {
-        // The failure that a task repeats stays the last one of the history.
-        if change.rules.dropsRepeatedTasks, state.workflowTask?.attempt ?? 0 > 1 { state.workflowTask = nil }
-        if let task = state.workflowTask, task.startedIndex > 0 {
-            let ids = storeEvents(of: task, change)
-            append(
-                .workflowTaskFailedEventAttributes(
-                    Temporal.WorkflowTaskFailedEventAttributes(
-                        scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: .forceCloseCommand,
-                        identity: task.identity)),
-                change)
-            state.workflowTask = nil
-        }
+        workflowTask.closeForcibly(change)
         _ = flushBufferedEvents(change)
         close(status, attributes, links: links, change)
     }
@@ -314,47 +292,31 @@ public final class Execution {
 
     func didChangeRequest() { requestByteCount = request.byteCount }
 
-    func didChangeOutbox() { outboxByteCount = state.outbox.reduce(0) { $0 + $1.byteCount } }
+    /// The size of the state that commands and reports of activities can grow outside the history.
+    var openByteCount: Int { activities.openByteCount + timers.byteCount + outbox.byteCount }
 
-    /// The message leaves with this entry, or with one of the next.
-    func send(_ message: OutgoingMessage) {
-        state.outbox.append(message)
-        outboxByteCount += message.byteCount
-    }
-
-    func removeFirstMessage() {
-        outboxByteCount -= state.outbox.removeFirst().byteCount
-        (state.outboxMilliseconds, state.outboxWaitMilliseconds) = (0, 0)
-    }
-
-    /// Of what commands and reports of activities make grow outside the history.
-    var openByteCount: Int { activities.byteCount + timers.byteCount + outboxByteCount }
-
-    /// Of its objects, and the tables of the cache that it needs. Measured.
+    /// The measured memory of a run's objects, and of its entries in the tables of the cache.
     static let memoryByteCountMin = 2_000
 
     package var memoryByteCount: Int {
         let parts = byteCount - history.byteCount - 8 * Int(history.count)
-        return Self.memoryByteCountMin + parts + 2 * (activities.byteCount + timers.byteCount)
+        return Self.memoryByteCountMin + parts + 2 * (activities.openByteCount + timers.byteCount)
             + history.memoryByteCount + (function?.byteCount ?? 0)
     }
 
     func refreshByteCount() {
-        var count = 600 + history.byteCount + 8 * Int(history.count) + requestByteCount + openByteCount
-        count += state.bufferedEvents.count * 100 + bufferedByteCount
-        count += state.signalRequestIDs.count * 60 + state.children.count * 200
-        for place in state.updates.indices { count += state.updates[place].byteCount }
-        // Only entries of level 7 add to these.
-        if !state.signalMilliseconds.isEmpty { count += signalIDByteCount }
-        count += state.attachedRequests.count * 100 + state.resetPoints.count * 200 + state.pauses.count * 300
-        if state.trouble != nil { count += 2 * Trouble.messageByteCountMax }
-        for operation in state.operations { count += operation.byteCount }
-        for callback in state.callbacks { count += 500 + Int(callback.byteCount) }
-        count += state.lingeringAttempts.count * 300
-        for activity in state.abandonedActivities { count += activity.byteCount }
-        if kind == .activity { count += standaloneActivity.byteCount }
-        if kind == .operation { count += standaloneOperation.byteCount }
-        byteCount = count
+        var count = 600 + history.byteCount + 8 * Int(history.count) + requestByteCount
+        count += (state.bufferedEvents.count + state.attachedRequests.count) * 100 + bufferedByteCount
+        byteCount = reduceParts(count, Parts.ByteCount())
+    }
+
+    /// What a run keeps for its open activities, timers and messages. Commands and heartbeats beyond it are refused.
+    /// Failures of attempts may add 4 KiB for each activity.
+    static let openByteCountMax = 16 << 20
+
+    /// A run from an earlier release may be beyond the limit already, and continues as long as it does not grow.
+    func hasRoom(for byteCount: Int, _ change: borrowing Change) -> Bool {
+        byteCount <= 0 || !change.rules.boundsState || openByteCount + byteCount <= Self.openByteCountMax
     }
 }
 
@@ -364,10 +326,15 @@ extension Temporal.StartWorkflowExecutionRequest {
         return names + input.count + header.count + listedByteCount + userMetadata.count
     }
 
-    /// Of the memo and the search attributes, which lists show.
+    /// The size of the memo and the search attributes, which lists show.
     var listedByteCount: Int {
         var count = 0
         for (key, value) in memo?.fields ?? [:] { count += key.utf8.count + value.count }
         return count + (searchAttributes?.byteCount ?? 0)
     }
+}
+
+extension ExecutionState {
+    /// An ended run stays in the store as long as this holds, also when it has expired or was deleted.
+    package var hasWorkAfterEnd: Bool { !undeliveredMessages.isEmpty || hasOpenCalls || keepsSlots }
 }

@@ -1,9 +1,13 @@
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 
-// SDKs can store large values elsewhere, and send payloads that refer to them. A run counts those in its history.
-extension Execution {
-    func countExternalPayloads(in event: Temporal.HistoryEvent.Attributes) {
+extension Execution { var externalPayloads: ExternalPayloads { ExternalPayloads(run: self) } }
+
+/// SDKs can store large values elsewhere, and send payloads that refer to them. A run counts those in its history.
+struct ExternalPayloads {
+    let run: Execution
+
+    func count(in event: Temporal.HistoryEvent.Attributes) {
         switch event {
         case .workflowExecutionStartedEventAttributes(let start):
             count(input: start.input, header: start.header)
@@ -53,10 +57,10 @@ extension Execution {
     }
 
     /// For the new run of a reset, which begins with a part of another history.
-    func countExternalPayloads(inheritedFrom base: Execution) {
+    func count(inheritedFrom base: Execution) {
         guard base.state.externalPayloadCount > 0 else { return }
-        for id in 1..<history.nextEventID {
-            if let event = history.event(id)?.attributes { countExternalPayloads(in: event) }
+        for id in 1..<run.history.nextEventID {
+            if let event = run.history.event(id)?.attributes { count(in: event) }
         }
     }
 
@@ -81,13 +85,13 @@ extension Execution {
     }
 
     private func count(reference: [UInt8]) {
-        state.externalPayloadCount += 1
+        run.state.externalPayloadCount += 1
         var fields = ProtobufFields(reference[...])
         while let (field, value) = try? fields.next() {
             guard field == ExternalPayloadField.sizeBytes, case .number(let size) = value else { continue }
             // The size is the caller's claim, and may be any number.
-            let room = Int64.max - state.externalPayloadByteCount
-            state.externalPayloadByteCount += min(max(0, Int64(bitPattern: size)), room)
+            let room = Int64.max - run.state.externalPayloadByteCount
+            run.state.externalPayloadByteCount += min(max(0, Int64(bitPattern: size)), room)
         }
     }
 }

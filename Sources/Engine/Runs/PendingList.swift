@@ -6,10 +6,10 @@ import RaftoralTemporalMessages
 public protocol Pending {
     /// The id that its workflow has given it.
     var id: String { get }
-    /// Of the event that began it.
+    /// The id of the event that began the activity or timer.
     var eventID: Int64 { get }
     var dueMilliseconds: Int64? { get }
-    /// What it takes in memory, about.
+    /// The estimated size in memory.
     var byteCount: Int { get }
 }
 
@@ -26,7 +26,7 @@ public struct PendingList<Element: Pending>: Sequence {
     private struct Index {
         var byID: [UTF8Key: Int] = [:]
         var byEventID: [Int64: Int] = [:]
-        /// Also deadlines that no longer hold, but never as the first one.
+        /// The heap also has outdated deadlines, but never as its first one.
         var deadlines = Heap<Deadline>()
     }
 
@@ -62,7 +62,7 @@ public struct PendingList<Element: Pending>: Sequence {
 
     public func element(ofEvent eventID: Int64) -> Element? { place(ofEvent: eventID).flatMap { slots[$0] } }
 
-    /// Of several with the same time, that of the element which began first.
+    /// Among equal deadlines, the element that began first wins.
     var firstDeadline: Deadline? {
         if index != nil { return index?.deadlines.min }
         var first: Deadline?
@@ -142,18 +142,4 @@ public struct PendingList<Element: Pending>: Sequence {
             index?.deadlines.removeMin()
         }
     }
-}
-
-extension PendingTimer: Pending {
-    public var id: String { timerID }
-    public var eventID: Int64 { startedEventID }
-    public var dueMilliseconds: Int64? { fireMilliseconds }
-    public var byteCount: Int { 60 }
-}
-
-extension PendingActivity: Pending {
-    public var id: String { attributes.activityID }
-    public var eventID: Int64 { scheduledEventID }
-    public var dueMilliseconds: Int64? { nextDeadline?.milliseconds }
-    public var byteCount: Int { 400 + lastFailure.count + heartbeatDetails.count + Int(optionByteCount) }
 }

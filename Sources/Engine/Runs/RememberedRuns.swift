@@ -36,7 +36,7 @@ extension ExecutionMachine {
         let limits = change.limits
         while remembered.ended.count > 1,
             remembered.ended.count > limits.endedCountMax || remembered.endedByteCount > limits.endedByteCountMax,
-            let run = remembered.ended.first, run.state.outbox.isEmpty,
+            let run = remembered.ended.first, run.outbox.messages.isEmpty,
             change.now > run.state.closedMilliseconds &+ Int64(limits.rememberedRequestMilliseconds)
         {
             remembered.ended.removeFirst()

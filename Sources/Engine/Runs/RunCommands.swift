@@ -10,7 +10,7 @@ extension ExecutionCommand.Start: EngineCommand {
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
+        try engine.starts.apply(self, &change)
     }
 }
 
@@ -29,24 +29,11 @@ extension ExecutionCommand.Terminate: EngineCommand {
     static let requiredLevel = Rules.anyLevel
     var runTarget: Target { Target(request.workflowExecution, orNewestOf: request.firstExecutionRunID) }
     var freesSpace: Bool { true }
-    func receivers(from run: Execution) -> [RunName] { run.receiversOfEnd }
+    func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.running(request.workflowExecution, orNewestOf: request.firstExecutionRunID)
         return engine.update(run, &change) { $0.terminate(request, &$1) }
-    }
-}
-
-extension ExecutionCommand.Delete: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { Target(execution) }
-    var isStoredAtOnce: Bool { true }
-    var freesSpace: Bool { true }
-    func receivers(from run: Execution) -> [RunName] { run.receiversOfEnd }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.apply(self, &change)
-        return .done
     }
 }
 
@@ -56,11 +43,36 @@ extension ExecutionCommand.Advance: EngineCommand {
     /// Without a run, the command only brings the time by which runs expire.
     var freesSpace: Bool { run == 0 }
     var expectedTasks: ExpectedTasks { .nextWorkflowTask(of: run) }
-    func receivers(from run: Execution) -> [RunName] { run.receivers(of: run.state.outbox.lazy.compactMap(\.content)) }
+    func receivers(from run: Execution) -> [RunName] {
+        run.outbox.receivers(of: run.outbox.messages.lazy.compactMap(\.content))
+    }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard let run = engine.lookUp(.index(run)) else { return .done }
         change.former = former
-        return engine.update(run, &change) { $0.advance(&$1) }
+        engine.update(run, &change) { $0.advance(&$1) }
+        return .done
+    }
+}
+
+extension ExecutionCommand.Delete: EngineCommand {
+    static let requiredLevel = Version.rulesLevel
+    var runTarget: Target { Target(execution) }
+    var isStoredAtOnce: Bool { true }
+    var freesSpace: Bool { true }
+    func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd }
+
+    /// The run is terminated first, so that its parent and its children hear of its end.
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        engine.update(try engine.find(self.execution), &change) { run, change in
+            if run.isRunning {
+                _ = run.terminate(
+                    .init(reason: "Delete workflow execution", identity: ExecutionMachine.identity), &change)
+            }
+            run.state.isDeleted = true
+            run.activities.shortenLingering(change)
+            run.operations.removeAll()
+        }
+        return .done
     }
 }

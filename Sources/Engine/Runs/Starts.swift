@@ -1,33 +1,38 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-extension ExecutionMachine {
+extension ExecutionMachine { package var starts: RunStarts { RunStarts(engine: self) } }
+
+/// Begins runs, as far as the policies of their workflow ids allow it.
+package struct RunStarts {
+    let engine: ExecutionMachine
+
     func apply(
         _ start: ExecutionCommand.Start, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         let request = start.request
-        if scope.record.isDeprecated, start.parent == nil { throw .namespaceDeprecated(scope.name) }
-        // Those of a child were checked with its parent's command.
-        if rules.checksSearchAttributes, start.parent == nil,
-            let reason = request.searchAttributes?.problem(searchAttributes)
+        if engine.scope.record.isDeprecated, start.parent == nil { throw .namespaceDeprecated(engine.scope.name) }
+        // The search attributes of a child were checked with its parent's command.
+        if engine.rules.checksSearchAttributes, start.parent == nil,
+            let reason = request.searchAttributes?.problem(engine.searchAttributes)
         {
             throw .invalid(reason)
         }
         if let attributes = request.searchAttributes, start.parent == nil, !attributes.areOfScheduledRun,
-            let reason = attributes.nameProblem(rules)
+            let reason = attributes.nameProblem(engine.rules)
         {
             throw .invalid(reason)
         }
-        if let reason = Validation.zone(of: request.cronSchedule, among: zones) { throw .invalid(reason) }
-        // Before a running workflow is terminated for it.
-        if !request.versioningOverride.isEmpty { _ = try versioning(for: start) }
-        let last = lookUp(workflowID: request.workflowID)
+        if let reason = Validation.zone(of: request.cronSchedule, among: engine.zones) { throw .invalid(reason) }
+        // A bad override is refused before a running workflow is terminated for the start.
+        if !request.versioningOverride.isEmpty { _ = try engine.versioning(for: start) }
+        let last = engine.lookUp(workflowID: request.workflowID)
         if let last {
             // Whatever is said about the id: who asks again for an update gets its outcome.
-            if let updateID = start.update?.request?.meta?.updateID, last.knowsUpdate(updateID, rules) {
+            if let updateID = start.update?.request?.meta?.updateID, last.updates.knows(updateID, engine.rules) {
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
-            if let signal = start.signal, last.knowsSignal(signal.requestID, rules) {
+            if let signal = start.signal, last.signals.knows(signal.requestID, engine.rules) {
                 return .started(last.id.index, runID: last.state.runID, isNew: false)
             }
             if start.signal == nil, last.hasAttached(request.requestID) {
@@ -37,9 +42,10 @@ extension ExecutionMachine {
             let isFirstRun = last.state.runID == last.state.firstRunID
             // A first run that is open knows all its signals, so this one is new.
             let hasNewSignal = start.signal?.requestID.isEmpty == false && isFirstRun && last.isRunning
-            if !request.requestID.isEmpty, rules.isSame(last.request.requestID, request.requestID), !hasNewSignal {
+            if !request.requestID.isEmpty, engine.rules.isSame(last.request.requestID, request.requestID), !hasNewSignal
+            {
                 try admit(start.update, to: last, &change)
-                let eager = last.state.workflowTask.flatMap {
+                let eager = last.workflowTask.pending.flatMap {
                     $0.startedIndex == last.id.index ? last.token(of: $0) : nil
                 }
                 return .started(
@@ -55,28 +61,30 @@ extension ExecutionMachine {
             }
         }
         if let result = try applyReusePolicy(start) { return result }
-        if let other = formerRuns?.runningRun(workflowID: request.workflowID) {
+        if let other = engine.formerRuns?.runningRun(workflowID: request.workflowID) {
             throw .alreadyStarted(workflowID: request.workflowID, runID: "\(other)", startRequestID: "")
         }
-        guard cache[change.index] == nil else { throw .invalid("log entry \(change.index) has started a run already") }
+        guard engine.cache[change.index] == nil else {
+            throw .invalid("log entry \(change.index) has started a run already")
+        }
         // A child is never refused: its parent could not end without it.
-        if start.parent == nil { try requireCapacity(change) }
+        if start.parent == nil { try engine.requireCapacity(change) }
         try start.requireRoomForUpdate(change)
         return try begin(start, &change)
     }
 
     /// Below level 7: whether a run that the machine has forgotten may forbid such a start. The proposer has to look that up.
-    public func needsFormerRun(_ workflowID: String, _ policy: Temporal.WorkflowIdReusePolicy) -> Bool {
-        newestForgotten > 0 && (policy == .rejectDuplicate || policy == .allowDuplicateFailedOnly)
-            && run(workflowID: workflowID) == nil
+    package func needsFormerRun(_ workflowID: String, _ policy: Temporal.WorkflowIdReusePolicy) -> Bool {
+        engine.newestForgotten > 0 && (policy == .rejectDuplicate || policy == .allowDuplicateFailedOnly)
+            && engine.run(workflowID: workflowID) == nil
     }
 
     private func applyReusePolicy(_ start: ExecutionCommand.Start) throws(ExecutionRejection) -> ExecutionResult? {
         let request = start.request
         guard needsFormerRun(request.workflowID, request.workflowIDReusePolicy) else { return nil }
-        guard let former = start.former, former.knownIndex >= newestForgotten else { throw .outdated }
+        guard let former = start.former, former.knownIndex >= engine.newestForgotten else { throw .outdated }
         guard former.status != .unspecified else { return nil }
-        if !request.requestID.isEmpty, rules.isSame(former.requestID, request.requestID) {
+        if !request.requestID.isEmpty, engine.rules.isSame(former.requestID, request.requestID) {
             return .started(former.run, runID: former.runID, isNew: true)
         }
         if request.mayReuse(former.status) { return nil }
@@ -88,9 +96,8 @@ extension ExecutionMachine {
         _ asked: Temporal.UpdateWorkflowExecutionRequest?, to run: Execution, _ change: inout Change
     ) throws(ExecutionRejection) {
         guard let asked else { return }
-        try update(run, &change) { run, change throws(ExecutionRejection) in
-            try run.admit(asked, &change)
-            return .done
+        try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            try run.updates.admit(asked, &change)
         }
     }
 
@@ -99,30 +106,29 @@ extension ExecutionMachine {
         _ run: Execution, _ start: ExecutionCommand.Start, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult? {
         if start.request.terminatesExisting {
-            try requireCapacity(replacing: 1, change)
+            try engine.requireCapacity(replacing: 1, change)
             try start.requireRoomForUpdate(change)
             let reason = Temporal.TerminateWorkflowExecutionRequest(
                 reason: "TerminateIfRunning WorkflowIdReusePolicy", identity: "history-service")
-            update(run, &change) { $0.terminate(reason, &$1) }
+            engine.update(run, &change) { $0.terminate(reason, &$1) }
             return nil
         }
         guard start.signal != nil || start.request.workflowIDConflictPolicy == .useExisting else {
             throw run.alreadyStarted
         }
         if let signal = start.signal {
-            try update(run, &change) { run, change throws(ExecutionRejection) in
+            try engine.update(run, &change) { run, change throws(ExecutionRejection) in
                 run.endBackoff(change)
-                return try run.signal(signal, &change)
+                return try run.signals.receive(signal, &change)
             }
         }
         if let options = start.request.onConflictOptions {
-            if rules.checksUpdateBeforeStart, var asked = start.update?.request {
+            if engine.rules.checksUpdateBeforeStart, var asked = start.update?.request {
                 if options.attachCompletionCallbacks { asked.completionCallbacks += start.request.completionCallbacks }
-                try run.requireRoom(forUpdate: asked)
+                try run.updates.requireRoom(for: asked)
             }
-            try update(run, &change) { run, change throws(ExecutionRejection) in
+            try engine.update(run, &change) { run, change throws(ExecutionRejection) in
                 try run.attach(start.request, options, &change)
-                return .done
             }
         }
         try admit(start.update, to: run, &change)
@@ -135,31 +141,32 @@ extension ExecutionMachine {
         var start = asked
         // A change copies the command and its request.
         if start.request.searchAttributes != nil {
-            start.request.searchAttributes?.clean(scope.record.searchAttributes, rules)
+            start.request.searchAttributes?.clean(engine.scope.record.searchAttributes, engine.rules)
         }
         var delay = start.request.workflowStartDelay.milliseconds
-        if let schedule = CronSchedule(start.request.cronSchedule, zones: zones) {
-            delay = (schedule.next(after: change.now, from: nil, rules) ?? change.now) - change.now
+        if let schedule = CronSchedule(start.request.cronSchedule, zones: engine.zones) {
+            delay = (schedule.next(after: change.now, from: nil, engine.rules) ?? change.now) - change.now
         }
         let timeout = start.request.workflowExecutionTimeout.milliseconds
         let mayBeEager =
             start.request.requestEagerExecution && delay == 0
-            && (!rules.readsStore || TaskPriority(start.request.priority).mayBeEager)
-            && scope.settings(.admission, start.request.workflowType?.name ?? "") == nil
+            && (!engine.rules.readsStore || TaskPriority(start.request.priority).mayBeEager)
+            && engine.scope.settings(.admission, start.request.workflowType?.name ?? "") == nil
         var state = ExecutionState(
             runID: start.runID, request: start.request.kept, status: .running, startedMilliseconds: change.now,
             nextAttempt: 1, firstTaskMilliseconds: change.now + delay, firstRunID: start.runID,
             chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + delay + timeout, attempt: 1,
             parent: start.parent, root: start.parent?.root, executionMilliseconds: change.now + delay,
             function: start.function)
-        state.hasCorrectedChain = rules.correctsNewChains
+        state.hasCorrectedChain = engine.rules.correctsNewChains
         state.lastCompletionResult = start.outcome?.result ?? []
-        state.versioning = try versioning(for: start)
-        let run = insert(state, change)
-        let isEager = mayBeEager && run.workflowVersion == .init(options: start.request.eagerWorkerDeploymentOptions)
-        return try update(run, &change) { run, change throws(ExecutionRejection) in
+        let versioning = try engine.versioning(for: start)
+        let run = engine.insert(state, change)
+        run.version.begin(with: versioning)
+        let isEager = mayBeEager && run.version.ofNextTask == .init(options: start.request.eagerWorkerDeploymentOptions)
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
             if !start.request.completionCallbacks.isEmpty {
-                run.register(
+                run.callbacks.register(
                     start.request.completionCallbacks, requestID: start.request.requestID, isAttached: false, change)
             }
             var attributes = run.startAttributes(start.request, change.rules)
@@ -172,32 +179,19 @@ extension ExecutionMachine {
                 .workflowExecutionStartedEventAttributes(attributes), change, userMetadata: start.request.userMetadata,
                 links: start.request.links.without(linksOf: start.request.completionCallbacks, change.rules))
             if let signal = start.signal {
-                run.remember(signal: signal.requestID, change)
+                run.signals.remember(signal.requestID, change)
                 run.append(.workflowExecutionSignaledEventAttributes(signal.attributes), change, links: signal.links)
             }
-            run.scheduleWorkflowTask(&change)
-            if let update = start.update { try run.admit(update, &change) }
-            let task = isEager ? run.startFirstTask(identity: start.request.identity, &change) : nil
+            run.workflowTask.schedule(&change)
+            if let update = start.update { try run.updates.admit(update, &change) }
+            let task = isEager ? run.workflowTask.startEagerly(identity: start.request.identity, &change) : nil
             return .started(run.id.index, runID: start.runID, isNew: true, task: task)
         }
     }
 }
 
-extension ExecutionMachine {
-    /// The run that the entry of the log begins.
-    func insert(_ state: ExecutionState, _ change: borrowing Change) -> Execution {
-        let run = Execution(id: RunID(group: group, index: change.index), state: state)
-        let timeout = run.request.workflowRunTimeout.milliseconds
-        run.state.expiresMilliseconds = shorter(
-            state.chainExpiresMilliseconds, timeout == 0 ? 0 : state.firstTaskMilliseconds + timeout)
-        if run.isFunction, rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
-        insert(run)
-        return run
-    }
-}
-
 extension Execution {
-    /// Of the tree of children in which it is.
+    /// The root of the tree of children to which the run belongs.
     public var root: Temporal.WorkflowExecution { state.root ?? execution }
 
     fileprivate var alreadyStarted: ExecutionRejection {
@@ -218,7 +212,7 @@ extension Execution {
             taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal), input: request.input,
             workflowExecutionTimeout: Temporal.Duration(limit: executionTimeout),
             workflowRunTimeout: request.effectiveRunTimeout,
-            workflowTaskTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
+            workflowTaskTimeout: Temporal.Duration(milliseconds: workflowTask.timeout),
             originalExecutionRunID: state.runID, identity: request.identity, firstExecutionRunID: state.firstRunID,
             retryPolicy: rules.recordsDetails ? request.retryPolicy?.filled : request.retryPolicy,
             attempt: state.attempt,
@@ -229,16 +223,38 @@ extension Execution {
             memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
             header: request.header, workflowID: request.workflowID,
             rootWorkflowExecution: state.root, priority: request.priority,
-            completionCallbacks: state.callbacks.map(\.callback),
+            completionCallbacks: callbacks.all.map(\.callback),
             propagatedNexusSerializationContext: request.propagatedNexusSerializationContext)
         if parent != nil, rules.fillsAllFields { attributes.parentWorkflowNamespaceID = namespaceID }
-        state.versioning?.record(in: &attributes)
+        version.current?.record(in: &attributes)
         return attributes
+    }
+
+    /// The next workflow task does not wait for the rest of a start delay, or for the time of a retry or cron run.
+    func endBackoff(_ change: borrowing Change) {
+        state.firstTaskMilliseconds = min(state.firstTaskMilliseconds, change.now)
+    }
+
+    /// The id of a run that follows from this one.
+    func makeRunID(_ purpose: String, _ change: borrowing Change) -> String {
+        change.makeRunID(state.runID + purpose)
+    }
+
+    /// The id of the run that has continued this one as new.
+    public var continuedRunID: String? { state.status == .continuedAsNew ? nextRunID : nil }
+
+    /// The run that has continued this one as new, retried it, or followed it by cron.
+    public var nextRunID: String? { history.event(history.count)?.attributes?.nextRunID }
+
+    func link(_ reference: Temporal.Link.WorkflowEvent.Reference) -> Temporal.Link {
+        Temporal.Link(
+            variant: .workflowEvent(
+                .init(namespace: namespace, workflowID: request.workflowID, runID: state.runID, reference: reference)))
     }
 }
 
 extension Temporal.StartWorkflowExecutionRequest {
-    /// What is needed after the start. Further attempts begin with the same input.
+    /// The fields that a run needs after its start. Further attempts begin with the same input.
     var kept: Temporal.StartWorkflowExecutionRequest {
         var kept = self
         if retryPolicy == nil, cronSchedule.isEmpty {
@@ -253,7 +269,7 @@ extension Temporal.StartWorkflowExecutionRequest {
         return kept
     }
 
-    /// It is no longer than the execution timeout. Nil: the start has set neither.
+    /// The run timeout is no longer than the execution timeout. It is nil if the start has set neither.
     package var effectiveRunTimeout: Temporal.Duration? {
         let timeout = shorter(workflowRunTimeout.milliseconds, workflowExecutionTimeout.milliseconds)
         return workflowRunTimeout == nil ? .init(limit: timeout) : .init(milliseconds: timeout)

@@ -8,11 +8,11 @@ final class Successor {
     var state: ExecutionState
     let input: [UInt8]
     let header: [UInt8]
-    /// What event 1 tells of the run before.
+    /// The id of the previous run, for event 1.
     let former: String
     let initiator: Temporal.ContinueAsNewInitiator
     let failure: [UInt8]
-    /// That the Swift run before it has not read.
+    /// The signals that the previous Swift run left unread.
     var signals: [Temporal.WorkflowExecutionSignaledEventAttributes] = []
 
     init(
@@ -28,12 +28,10 @@ final class Successor {
     }
 }
 
-extension ExecutionMachine {
+extension RunStarts {
     func begin(_ successor: Successor, after former: Execution, _ change: inout Change) {
-        if !former.state.callbacks.isEmpty, !injectedBugs.forgetsCallbacks {
-            successor.state.callbacks = former.state.callbacks.filter { $0.updateID.isEmpty && $0.state == .standby }
-        }
-        update(insert(successor.state, change), &change) { run, change in
+        if !change.injectedBugs.forgetsCallbacks { former.callbacks.pass(toSuccessor: &successor.state) }
+        engine.update(engine.insert(successor.state, change), &change) { run, change in
             var request = successor.state.request
             request.input = successor.input
             request.header = successor.header
@@ -51,24 +49,23 @@ extension ExecutionMachine {
             // The state keeps them.
             if !start.completionCallbacks.isEmpty, isTooLarge { start.completionCallbacks = [] }
             run.append(.workflowExecutionStartedEventAttributes(start), change)
-            if successor.initiator != .cronSchedule { run.inheritSlot(of: former, rules) }
+            if successor.initiator != .cronSchedule { run.slot.inherit(of: former, engine.rules) }
             for signal in successor.signals { run.append(.workflowExecutionSignaledEventAttributes(signal), change) }
-            run.scheduleWorkflowTask(&change)
-            return .done
+            run.workflowTask.schedule(&change)
         }
     }
 }
 
-extension Execution {
+extension Execution { var chain: RunChain { RunChain(run: self) } }
+
+/// The ends of a run after which another one may follow: by a retry, a cron schedule or continue-as-new.
+struct RunChain {
+    let run: Execution
+
     /// Milliseconds between the starts of short runs that continue as new.
     private static let startIntervalMin: Int64 = 1_000
 
-    /// The id of a run that follows from this one.
-    func makeRunID(_ purpose: String, _ change: borrowing Change) -> String {
-        change.makeRunID(state.runID + purpose)
-    }
-
-    private func successor(
+    private func makeSuccessor(
         _ request: Temporal.StartWorkflowExecutionRequest, attempt: Int32, after delay: Int64,
         _ initiator: Temporal.ContinueAsNewInitiator, failure: [UInt8] = [], result: [UInt8] = [],
         _ change: borrowing Change
@@ -78,49 +75,46 @@ extension Execution {
         kept.userMetadata = []
         // A retry or a cron run begins as this run began.
         if initiator != .workflow,
-            case .workflowExecutionStartedEventAttributes(let start)? = history.event(1)?.attributes
+            case .workflowExecutionStartedEventAttributes(let start)? = run.history.event(1)?.attributes
         {
             kept.memo = try? Temporal.Memo(decoding: start.memo)
             kept.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
             kept.searchAttributes?.clean([:], change.rules)
         }
-        let signalCount = recentSignalCount(change)
         var state = ExecutionState(
-            runID: makeRunID("", change), request: kept.kept, status: .running, startedMilliseconds: change.now,
-            nextAttempt: 1, signalRequestIDs: self.state.signalRequestIDs.suffix(signalCount),
-            firstTaskMilliseconds: change.now + delay, firstRunID: self.state.firstRunID,
-            chainExpiresMilliseconds: self.state.chainExpiresMilliseconds, attempt: attempt,
-            parent: self.state.parent, root: self.state.root, lastCompletionResult: result,
-            resetRequestID: self.state.resetRequestID,
+            runID: run.makeRunID("", change), request: kept.kept, status: .running, startedMilliseconds: change.now,
+            nextAttempt: 1,
+            firstTaskMilliseconds: change.now + delay, firstRunID: run.state.firstRunID,
+            chainExpiresMilliseconds: run.state.chainExpiresMilliseconds, attempt: attempt,
+            parent: run.state.parent, root: run.state.root, lastCompletionResult: result,
+            resetRequestID: run.state.resetRequestID,
             executionMilliseconds: change.now + delay,
-            function: self.state.function?.successor,
-            signalMilliseconds: self.state.signalMilliseconds.suffix(signalCount),
-            inheritedSignalCount: change.rules.keepsRecentSignals ? Int64(signalCount) : 0,
-            resetPoints: self.state.resetPoints)
-        state.hasCorrectedChain = self.state.hasCorrectedChain
-        state.versioning = versioning(forSuccessorOn: request.taskQueue?.name ?? "", initiator)
+            function: run.state.function?.successor, resetPoints: run.reset.points)
+        run.signals.passIDs(toSuccessor: &state, change)
+        state.hasCorrectedChain = run.state.hasCorrectedChain
+        run.version.pass(toSuccessor: &state, initiator)
         return Successor(
-            state: state, input: request.input, header: request.header, former: self.state.runID, initiator: initiator,
+            state: state, input: request.input, header: request.header, former: run.state.runID, initiator: initiator,
             failure: failure)
     }
 
     // MARK: - Ends
 
     func end(with result: [UInt8], _ completedID: Int64, _ change: borrowing Change) {
-        successor = nextByCron(failure: [], result: result, change)
-        close(
+        run.successor = nextByCron(failure: [], result: result, change)
+        run.close(
             .completed,
             .workflowExecutionCompletedEventAttributes(
                 Temporal.WorkflowExecutionCompletedEventAttributes(
                     result: result, workflowTaskCompletedEventID: completedID,
-                    newExecutionRunID: successor?.state.runID ?? "")), change)
+                    newExecutionRunID: run.successor?.state.runID ?? "")), change)
     }
 
     /// The workflow's code has failed.
     func end(after failure: [UInt8], _ completedID: Int64, _ change: borrowing Change) {
         let (next, retryState) = retry(after: failure, change)
-        successor = next
-        close(
+        run.successor = next
+        run.close(
             .failed,
             .workflowExecutionFailedEventAttributes(
                 Temporal.WorkflowExecutionFailedEventAttributes(
@@ -133,10 +127,10 @@ extension Execution {
         let failure = Temporal.Failure(
             message: "workflow timeout", source: "Server",
             failureInfo: .timeoutFailureInfo(Temporal.TimeoutFailureInfo(timeoutType: .startToClose)))
-        let isLast = state.chainExpiresMilliseconds > 0 && change.now >= state.chainExpiresMilliseconds
+        let isLast = run.state.chainExpiresMilliseconds > 0 && change.now >= run.state.chainExpiresMilliseconds
         let (next, retryState) = isLast ? (nil, .timeout) : retry(after: failure.encoded(), change)
-        successor = next
-        closeForcibly(
+        run.successor = next
+        run.closeForcibly(
             .timedOut,
             .workflowExecutionTimedOutEventAttributes(
                 Temporal.WorkflowExecutionTimedOutEventAttributes(
@@ -144,30 +138,30 @@ extension Execution {
     }
 
     /// A Swift workflow may end without having noticed its cancellation.
-    private var endsChain: Bool { isFunction && state.isCancelRequested }
+    private var endsChain: Bool { run.isFunction && run.state.isCancelRequested }
 
     /// The next attempt, or the next run of a schedule.
     private func retry(
         after failure: [UInt8], _ change: borrowing Change
     ) -> (next: Successor?, retryState: Temporal.RetryState) {
         if endsChain { return (nil, .cancelRequested) }
-        let scheduled = nextByCron(failure: failure, result: state.lastCompletionResult, change)
-        guard let policy = request.retryPolicy?.filled else { return (scheduled, .retryPolicyNotSet) }
+        let scheduled = nextByCron(failure: failure, result: run.state.lastCompletionResult, change)
+        guard let policy = run.request.retryPolicy?.filled else { return (scheduled, .retryPolicyNotSet) }
         let decision = policy.nextAttempt(
-            after: state.attempt, failure, now: change.now, end: state.chainExpiresMilliseconds, change.rules)
+            after: run.state.attempt, failure, now: change.now, end: run.state.chainExpiresMilliseconds, change.rules)
         guard case .after(let delay) = decision else { return (scheduled, decision.retryState) }
-        let next = successor(
-            request, attempt: state.attempt + 1, after: delay, .retry, failure: failure,
-            result: state.lastCompletionResult, change)
+        let next = makeSuccessor(
+            run.request, attempt: run.state.attempt + 1, after: delay, .retry, failure: failure,
+            result: run.state.lastCompletionResult, change)
         return (next, .inProgress)
     }
 
     private func nextByCron(failure: [UInt8], result: [UInt8], _ change: borrowing Change) -> Successor? {
-        guard !endsChain, let schedule = CronSchedule(request.cronSchedule, zones: change.zones),
-            let next = schedule.next(after: change.now, from: state.executionMilliseconds, change.rules)
+        guard !endsChain, let schedule = CronSchedule(run.request.cronSchedule, zones: change.zones),
+            let next = schedule.next(after: change.now, from: run.state.executionMilliseconds, change.rules)
         else { return nil }
-        return successor(
-            request, attempt: 1, after: next - change.now, .cronSchedule, failure: failure, result: result, change)
+        return makeSuccessor(
+            run.request, attempt: 1, after: next - change.now, .cronSchedule, failure: failure, result: result, change)
     }
 
     // MARK: - Continue as new
@@ -176,7 +170,7 @@ extension Execution {
         _ asked: Temporal.ContinueAsNewWorkflowExecutionCommandAttributes, _ completedID: Int64,
         _ change: borrowing Change
     ) {
-        var next = request
+        var next = run.request
         next.input = asked.input
         next.header = asked.header
         if let type = asked.workflowType, !type.name.isEmpty { next.workflowType = type }
@@ -185,27 +179,29 @@ extension Execution {
         if let timeout = asked.workflowRunTimeout, timeout.milliseconds > 0 { next.workflowRunTimeout = timeout }
         if let timeout = asked.workflowTaskTimeout, timeout.milliseconds > 0 { next.workflowTaskTimeout = timeout }
         // A Swift workflow has no way to pass its policy on, and an older chain may rely on keeping it.
-        if asked.retryPolicy != nil || state.hasCorrectedChain && !isFunction { next.retryPolicy = asked.retryPolicy }
+        if asked.retryPolicy != nil || run.state.hasCorrectedChain && !run.isFunction {
+            next.retryPolicy = asked.retryPolicy
+        }
         next.workflowRunTimeout = Temporal.Duration(
             milliseconds: shorter(next.workflowRunTimeout.milliseconds, next.workflowExecutionTimeout.milliseconds))
         next.cronSchedule = asked.cronSchedule
         next.memo = asked.memo
         next.searchAttributes = asked.searchAttributes
-        next.searchAttributes?.clean(attributeTypes, change.rules)
+        next.searchAttributes?.clean(run.attributeTypes, change.rules)
         var delay = asked.backoffStartInterval.milliseconds
         if change.rules.brakesEveryContinuation {
             // An update or a signal may have ended the run's own delay early.
-            delay = max(delay, Self.startIntervalMin - max(0, change.now - state.executionMilliseconds))
+            delay = max(delay, Self.startIntervalMin - max(0, change.now - run.state.executionMilliseconds))
         } else if delay == 0 {
-            delay = max(0, Self.startIntervalMin - (change.now - state.startedMilliseconds))
+            delay = max(0, Self.startIntervalMin - (change.now - run.state.startedMilliseconds))
         }
-        let successor = successor(next, attempt: 1, after: delay, .workflow, change)
+        let successor = makeSuccessor(next, attempt: 1, after: delay, .workflow, change)
         let behavior = change.rules.obeysAllFields ? asked.initialVersioningBehavior : .unspecified
         if behavior != .unspecified {
-            successor.state.versioning = versioning(forSuccessorOn: next.taskQueue?.name ?? "", .workflow, behavior)
+            run.version.pass(toSuccessor: &successor.state, .workflow, behavior)
         }
-        self.successor = successor
-        close(
+        run.successor = successor
+        run.close(
             .continuedAsNew,
             .workflowExecutionContinuedAsNewEventAttributes(
                 Temporal.WorkflowExecutionContinuedAsNewEventAttributes(
@@ -213,7 +209,7 @@ extension Execution {
                     taskQueue: next.taskQueue,
                     input: asked.input, workflowRunTimeout: next.workflowRunTimeout,
                     workflowTaskTimeout: Temporal.Duration(
-                        milliseconds: Self.workflowTaskTimeout(
+                        milliseconds: WorkflowTaskPart.boundedTaskTimeout(
                             next.workflowTaskTimeout.milliseconds, runTimeout: next.workflowRunTimeout.milliseconds)),
                     workflowTaskCompletedEventID: completedID,
                     backoffStartInterval: asked.backoffStartInterval,

@@ -72,7 +72,7 @@ extension Execution {
             guard record.kind == .timer else { continue }
             let started = history.count
             if record.isPending, function.status == .running {
-                timers.append(
+                timers.add(
                     PendingTimer(
                         timerID: record.eventID, startedEventID: started, fireMilliseconds: record.fireAtMilliseconds))
             } else if !record.isPending {
@@ -81,9 +81,8 @@ extension Execution {
             }
         }
         if function.status.isEnded { end(as: function) }
-        // As a node has it that reads the run from its store.
-        followHistory()
-        functionEffects = []
+        // The result is the same as on a node that reads the run from its store.
+        swift.followHistory()
         refreshByteCount()
     }
 

@@ -3,13 +3,13 @@ import RaftoralMessages
 import RaftoralModel
 import RaftoralTemporalMessages
 
-// What functions inside nodes have others do: activities of SDK workers, children, and the delivery of signals.
-extension ExecutionMachine {
+// Swift workflows delegate work to others: activities of SDK workers, children, and the delivery of signals.
+extension SwiftCommands {
     func begin(
         _ asked: Command.Delegation, of run: Execution, _ function: WorkflowRun, _ change: inout Change
     ) throws(CommandRejection) -> CommandResult {
         var delegation = asked
-        if !rules.obeysAllFields { (delegation.isSignal, delegation.parentEnd) = (false, .unspecified) }
+        if !engine.rules.obeysAllFields { (delegation.isSignal, delegation.parentEnd) = (false, .unspecified) }
         let record = HistoryEvent(
             position: delegation.position, kind: delegation.kind,
             key: delegation.key, value: nil, failure: "", attempt: 1, epoch: delegation.epoch, index: change.index,
@@ -24,22 +24,21 @@ extension ExecutionMachine {
         }
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
         try change.limits.require(payload: delegation.input)
-        if record.kind == .child, !rules.readsStore {
-            try change.limits.require(.runningCount, runningCount + 1, max: change.limits.runningCountMax)
+        if record.kind == .child, !engine.rules.readsStore {
+            try change.limits.require(.runningCount, engine.runningCount + 1, max: change.limits.runningCountMax)
         }
         let command = Temporal.Command(delegation, named: record.delegationID)
-        if let problem = run.problem(in: [command], change) { throw .invalid(problem.reason) }
-        update(run, &change) { run, change in
+        if let problem = run.commands.problem(in: [command], change) { throw .invalid(problem.reason) }
+        engine.update(run, &change) { run, change in
             var outcome = CommandOutcome()
-            run.apply(command, 0, &outcome, &change)
+            run.commands.apply(command, 0, &outcome, &change)
             if delegation.version > 0 {
                 let child = FunctionState(
                     version: delegation.version, owner: function.owner, ownerIncarnation: function.ownerIncarnation,
                     epoch: 1, trace: function.trace?.description ?? "")
-                run.nameFunctions([ChildFunction(type: delegation.type, state: child)])
+                run.outbox.nameFunctions([ChildFunction(type: delegation.type, state: child)])
             }
-            run.functionEffects.append(.waiting(run.id))
-            return .done
+            run.swiftMemory.effects.append(.waiting(run.id))
         }
         return .recorded
     }
@@ -102,10 +101,10 @@ extension Temporal.Command {
     }
 }
 
-extension Execution {
-    /// The function's place that waits for this end.
+extension SwiftPart {
+    /// The position in the code that waits for this end.
     func position(of end: DelegationEnd) -> UInt32? {
-        switch history.event(end.startEventID)?.attributes {
+        switch run.history.event(end.startEventID)?.attributes {
         case .activityTaskScheduledEventAttributes(let activity): HistoryEvent.position(of: activity.activityID)
         case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
             HistoryEvent.position(of: HistoryEvent.childStartID(in: child.control) ?? child.control)
@@ -113,11 +112,11 @@ extension Execution {
         }
     }
 
-    /// The function's place that waits for the start of this child. Nil: it waits for the end.
+    /// The position in the code that waits for the start of this child, or nil if the code waits for its end.
     func position(ofUnawaitedChild initiatedEventID: Int64) -> UInt32? {
         guard
             case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? =
-                history.event(initiatedEventID)?.attributes
+                run.history.event(initiatedEventID)?.attributes
         else { return nil }
         return HistoryEvent.childStartID(in: child.control).flatMap(HistoryEvent.position(of:))
     }

@@ -3,59 +3,63 @@ import RaftoralMessages
 import RaftoralModel
 import RaftoralTemporalMessages
 
-// A run that a function inside a node executes. The runtimes of nodes see it as a `WorkflowRun`, which follows from the state and the
-// events: live, and when a store is read.
-extension Execution {
-    /// Names what clients of the public contract start functions by.
-    public static let functionQueue = "raftoral/functions"
+extension Execution { package var swift: SwiftPart { SwiftPart(run: self) } }
 
-    /// As `function`, with the records, which an ended run does not keep. Precondition: the history of such a run is whole.
-    public var wholeFunction: WorkflowRun? {
-        guard let function, !isRunning else { return function }
-        let copy = Execution(id: function.id, state: state)
-        copy.history = history
-        copy.followHistory()
-        return copy.function
+/// A run that a function inside a node executes. The runtimes of nodes see it as a `WorkflowRun`, which follows from the state and the
+/// events: live, and when a store is read.
+/// - State: `swiftMemory`.
+package struct SwiftPart: RunPart {
+    package let run: Execution
+
+    struct Memory {
+        /// The owner under which the engine lists the run.
+        var owner: RunOwner?
+        /// The effects for the runtimes since the last `didChange`.
+        var effects: [Effect] = []
     }
 
-    /// The run in the terms of Raftoral's own API. That of a worker has only its input and its end.
-    public var outline: WorkflowRun? {
-        if let function { return function }
-        let copy = Execution(id: id, state: state)
-        copy.state.function = FunctionState()
-        for id in isRunning ? [1] : [1, history.count] { if let event = history.event(id) { copy.follow(event) } }
-        return copy.function
+    func didFetch() { run.swiftMemory.owner = activeOwner }
+
+    func didChange(in engine: ExecutionMachine, _: inout Change) {
+        guard run.isFunction else { return }
+        engine.functionEffects.append(contentsOf: run.swiftMemory.effects)
+        run.swiftMemory.effects.removeAll(keepingCapacity: true)
+        guard activeOwner != run.swiftMemory.owner else { return }
+        if let former = run.swiftMemory.owner { engine.owners.remove(run.id.index, of: former) }
+        run.swiftMemory.owner = activeOwner
+        if let owner = activeOwner { engine.owners.insert(run.id.index, of: owner) }
     }
 
     func followHistory() {
-        guard isFunction, history.count > 0 else { return }
-        for id in 1...history.count { if let event = history.event(id) { follow(event) } }
-        functionEffects = []
+        guard run.isFunction, run.history.count > 0 else { return }
+        for id in 1...run.history.count { if let event = run.history.event(id) { follow(event) } }
+        run.swiftMemory.effects = []
     }
 
-    /// What the event means to the function's run.
+    /// Applies the event to the runtime's view of the run.
     func follow(_ event: Temporal.HistoryEvent) {
-        guard let asked = state.function else { return }
+        guard let asked = run.state.function else { return }
         let index = LogIndex(UInt64(event.taskID))
         let time = event.eventTime?.milliseconds ?? 0
         switch event.attributes {
         case .workflowExecutionStartedEventAttributes(let start):
-            let run = WorkflowRun(
+            let begun = WorkflowRun(
                 Command.Start(
-                    workflowID: request.workflowID, type: request.workflowType?.name ?? "", version: asked.version,
+                    workflowID: run.request.workflowID, type: run.request.workflowType?.name ?? "",
+                    version: asked.version,
                     input: Payload(list: start.input) ?? Payload(data: []), owner: asked.owner,
-                    ownerIncarnation: asked.ownerIncarnation, requestID: request.requestID,
+                    ownerIncarnation: asked.ownerIncarnation, requestID: run.request.requestID,
                     trace: TraceContext(asked.trace)),
-                ApplyContext(group: id.group, index: id.index, timeMilliseconds: state.startedMilliseconds))
-            (run.uuid, run.hasUniqueKeys) = (state.runID, asked.hasUniqueKeys)
-            run.epoch = asked.epoch
-            run.stalled = asked.stalled
-            run.isDue = state.firstTaskMilliseconds == 0
-            function = run
+                ApplyContext(group: run.id.group, index: run.id.index, timeMilliseconds: run.state.startedMilliseconds))
+            (begun.uuid, begun.hasUniqueKeys) = (run.state.runID, asked.hasUniqueKeys)
+            begun.epoch = asked.epoch
+            begun.stalled = asked.stalled
+            begun.isDue = run.state.firstTaskMilliseconds == 0
+            run.function = begun
         case .markerRecordedEventAttributes, .timerStartedEventAttributes, .activityTaskScheduledEventAttributes,
             .startChildWorkflowExecutionInitiatedEventAttributes,
             .signalExternalWorkflowExecutionInitiatedEventAttributes:
-            if let record = HistoryEvent(event) { function?.insert(record) }
+            if let record = HistoryEvent(event) { run.function?.insert(record) }
         case .timerFiredEventAttributes(let fired):
             guard let position = HistoryEvent.position(of: fired.timerID) else { return }
             complete(position, nil, "", index, time)
@@ -71,17 +75,17 @@ extension Execution {
             complete(position, nil, "no other workflow with the id '\(id)' is running", index, time)
         case .workflowExecutionSignaledEventAttributes(let signal):
             let value = Payload(list: signal.input) ?? .null
-            let position = function?.receive(signal.signalName, value, index: index, timeMilliseconds: time)
-            if let position { functionEffects.append(.completed(id, position: position)) }
+            let position = run.function?.receive(signal.signalName, value, index: index, timeMilliseconds: time)
+            if let position { run.swiftMemory.effects.append(.completed(run.id, position: position)) }
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted):
             let asked = FunctionUpdate(accepted.acceptedRequest)
-            let position = function?.receive(
+            let position = run.function?.receive(
                 asked.name, asked.value, updateID: accepted.protocolInstanceID, index: index, timeMilliseconds: time)
-            if let position { functionEffects.append(.completed(id, position: position)) }
+            if let position { run.swiftMemory.effects.append(.completed(run.id, position: position)) }
         case .workflowExecutionCancelRequestedEventAttributes(let cancel):
-            function?.cancelIndex = index
-            function?.cancelReason = cancel.cause
-            functionEffects.append(.cancelRequested(id))
+            run.function?.cancelIndex = index
+            run.function?.cancelReason = cancel.cause
+            run.swiftMemory.effects.append(.cancelRequested(run.id))
         case .workflowExecutionCompletedEventAttributes(let end):
             didEnd(.completed, Payload(list: end.result), "", index, time)
         case .workflowExecutionContinuedAsNewEventAttributes: didEnd(.completed, nil, "", index, time)
@@ -103,62 +107,62 @@ extension Execution {
         }
     }
 
-    /// What the function waits for at the position has come.
+    /// Ends the wait at this position of the code.
     private func complete(
         _ position: UInt32, _ value: Payload?, _ failure: String, _ index: LogIndex, _ milliseconds: Int64
     ) {
-        function?.complete(position, value, failure: failure, index: index, timeMilliseconds: milliseconds)
-        functionEffects.append(.completed(id, position: position))
+        run.function?.complete(position, value, failure: failure, index: index, timeMilliseconds: milliseconds)
+        run.swiftMemory.effects.append(.completed(run.id, position: position))
     }
 
     private func didEnd(
         _ status: WorkflowStatus, _ result: Payload?, _ failure: String, _ index: LogIndex, _ milliseconds: Int64
     ) {
-        function?.end(status, result: result, failure: failure, index: index, timeMilliseconds: milliseconds)
-        functionEffects.append(.ended(id))
+        run.function?.end(status, result: result, failure: failure, index: index, timeMilliseconds: milliseconds)
+        run.swiftMemory.effects.append(.ended(run.id))
     }
 
     // MARK: - What functions do
 
     /// Adds what the function has had recorded.
     func add(_ record: HistoryEvent, _ change: borrowing Change) {
-        history.append(record)
-        endTrouble(at: record.position)
+        run.history.append(record)
+        run.trouble.clear(at: record.position)
         if record.isPending { return wait(for: record, change) }
-        if record.kind == .answer { answerUpdate(record, change) }
-        function?.insert(record)
-        functionEffects.append(.checkpointRecorded(id, position: record.position))
+        if record.kind == .answer { run.updates.answerUpdate(record, change) }
+        run.function?.insert(record)
+        run.swiftMemory.effects.append(.checkpointRecorded(run.id, position: record.position))
     }
 
     private func wait(for wanted: HistoryEvent, _ change: borrowing Change) {
         var record = wanted
         if record.kind.isMessage { record.fireAtMilliseconds = 0 }
-        function?.insert(record)
-        guard function?.record(at: record.position)?.isPending == true else {
-            return functionEffects.append(.checkpointRecorded(id, position: record.position))
+        run.function?.insert(record)
+        guard run.function?.record(at: record.position)?.isPending == true else {
+            return run.swiftMemory.effects.append(.checkpointRecorded(run.id, position: record.position))
         }
         let end = wanted.fireAtMilliseconds
         let timerID = record.kind == .timer ? record.eventID : record.waitTimerID
         if record.kind.isMessage, end > 0 {
-            append(
+            run.append(
                 .timerStartedEventAttributes(
                     .init(timerID: timerID, startToFireTimeout: Temporal.Duration(milliseconds: end - change.now))),
                 change)
         }
         if end > 0 {
-            timers.append(PendingTimer(timerID: timerID, startedEventID: history.count, fireMilliseconds: end))
+            run.timers.add(PendingTimer(timerID: timerID, startedEventID: run.history.count, fireMilliseconds: end))
         }
-        functionEffects.append(.waiting(id))
+        run.swiftMemory.effects.append(.waiting(run.id))
     }
 
     /// A signal that came in time ends the timer of the wait for it.
     func cancelWaitTimers(_ change: borrowing Change) {
-        let old = timers.filter { timer in
-            HistoryEvent.position(of: timer.timerID).flatMap { function?.record(at: $0) }?.isPending == false
+        let old = run.timers.open.filter { timer in
+            HistoryEvent.position(of: timer.timerID).flatMap { run.function?.record(at: $0) }?.isPending == false
         }
         for timer in old {
-            if let place = timers.place(ofEvent: timer.startedEventID) { timers.remove(at: place) }
-            append(
+            run.timers.remove(timer)
+            run.append(
                 .timerCanceledEventAttributes(
                     .init(timerID: timer.timerID, startedEventID: timer.startedEventID, identity: "raftoral")), change)
         }
@@ -166,55 +170,55 @@ extension Execution {
 
     func end(_ end: Command.End, _ change: inout Change) {
         switch end.status {
-        case .completed: self.end(with: end.result?.list ?? [], 0, change)
+        case .completed: run.chain.end(with: end.result?.list ?? [], 0, change)
         case .cancelled:
             let details = Payload(encoding: "", data: Array(end.failure.utf8)).list
-            close(
+            run.close(
                 .canceled,
                 .workflowExecutionCanceledEventAttributes(
                     Temporal.WorkflowExecutionCanceledEventAttributes(details: details)), change)
         case .terminated:
-            _ = terminate(
+            _ = run.terminate(
                 Temporal.TerminateWorkflowExecutionRequest(reason: end.failure, identity: "raftoral"), &change)
         case .timedOut:
-            close(
+            run.close(
                 .timedOut,
                 .workflowExecutionTimedOutEventAttributes(
                     Temporal.WorkflowExecutionTimedOutEventAttributes(retryState: .retryPolicyNotSet)), change)
         case .running, .failed:
             let failure = FunctionFailure(message: end.failure, error: end.result)
-            self.end(after: failure.encoded(), 0, change)
+            run.chain.end(after: failure.encoded(), 0, change)
         }
     }
 
     /// A new owner begins a new epoch. It may have other code than the one that did not match.
     func changeOwner(_ change: Command.OwnerChange) -> Epoch {
-        guard let function else { invariantBroken("the run is one of a function") }
-        functionEffects.append(
-            .ownerChanged(id, oldOwner: function.owner, oldIncarnation: function.ownerIncarnation))
+        guard let function = run.function else { invariantBroken("the run is one of a function") }
+        run.swiftMemory.effects.append(
+            .ownerChanged(run.id, oldOwner: function.owner, oldIncarnation: function.ownerIncarnation))
         function.owner = change.newOwner
         function.ownerIncarnation = change.newOwnerIncarnation
         function.epoch = Epoch(function.epoch.rawValue + 1)
         function.stalled = ""
-        state.function = FunctionState(function)
-        state.trouble = nil
-        functionEffects.append(.execute(id))
+        run.state.function = FunctionState(function)
+        run.trouble.clear()
+        run.swiftMemory.effects.append(.execute(run.id))
         return function.epoch
     }
 
     func stall(_ reason: String, _ change: borrowing Change) {
-        if change.rules.recordsTroubles { state.trouble = Trouble(sinceMilliseconds: change.now, position: .max) }
-        function?.stalled = reason
-        state.function?.stalled = reason
-        functionEffects.append(.stalled(id))
+        run.trouble.didStall(change)
+        run.function?.stalled = reason
+        run.state.function?.stalled = reason
+        run.swiftMemory.effects.append(.stalled(run.id))
     }
 
     /// The time has come for the owner to begin.
-    func beginFunction() {
-        guard state.firstTaskMilliseconds > 0 else { return }
-        state.firstTaskMilliseconds = 0
-        function?.isDue = true
-        functionEffects.append(.execute(id))
+    func begin() {
+        guard run.state.firstTaskMilliseconds > 0 else { return }
+        run.state.firstTaskMilliseconds = 0
+        run.function?.isDue = true
+        run.swiftMemory.effects.append(.execute(run.id))
     }
 }
 
@@ -225,7 +229,7 @@ extension FunctionState {
             stalled: run.stalled, trace: run.trace?.description ?? "", hasUniqueKeys: run.hasUniqueKeys)
     }
 
-    /// Of a run that follows on this one: its owner begins with it.
+    /// The state of the next run, which the same owner begins.
     var successor: FunctionState {
         var next = self
         next.epoch = 1

@@ -1,3 +1,4 @@
+import RaftoralModel
 import RaftoralBase
 import RaftoralTemporalMessages
 
@@ -9,18 +10,18 @@ package struct RunOwner: Equatable, Sendable {
     package init(node: NodeID, incarnation: Incarnation) { (self.node, self.incarnation) = (node, incarnation) }
 }
 
-extension Execution {
+extension SwiftPart {
     /// Nil unless a function has to be executed: not before its time, not while it is parked, and not after its end.
     package var activeOwner: RunOwner? {
-        guard let function = state.function, isRunning, state.firstTaskMilliseconds == 0,
-            function.parkedEventCount != history.count
+        guard let function = run.state.function, run.isRunning, run.state.firstTaskMilliseconds == 0,
+            function.parkedEventCount != run.history.count
         else { return nil }
         return RunOwner(node: function.owner, incarnation: function.ownerIncarnation)
     }
 
     /// An event that has come since the owner saw the function wait makes this void.
     func park(at eventCount: Int64) -> ExecutionResult {
-        if eventCount == history.count { state.function?.parkedEventCount = eventCount }
+        if eventCount == run.history.count { run.state.function?.parkedEventCount = eventCount }
         return .done
     }
 }
@@ -76,4 +77,22 @@ struct RunOwners {
         }
         return found
     }
+}
+
+extension ExecutionMachine {
+    /// The nodes that runs of functions need, in order.
+    public var functionOwners: [NodeID] { owners.nodes }
+
+    /// Nil also when the run is only in the store.
+    public func function(_ id: RunID) -> WorkflowRun? { id.group == group ? run(id.index)?.function : nil }
+
+    /// The runs that need this node, in the incarnations that are asked for.
+    public func functions(
+        ownedBy node: NodeID, limit: Int = .max, where isAsked: (Incarnation) -> Bool = { _ in true }
+    ) -> [RunID] {
+        owners.runs(of: node, limit: limit, where: isAsked).map { RunID(group: group, index: $0) }
+    }
+
+    /// The run has gone with its namespace.
+    package func dropOwner(of id: RunID, _ node: NodeID) { owners.remove(id.index, of: node) }
 }

@@ -4,21 +4,21 @@ import RaftoralModel
 import RaftoralTemporalMessages
 
 // A start of a Swift workflow with options follows the rules of a start through Temporal's API.
-extension ExecutionMachine {
+extension SwiftCommands {
     /// Returns the run that the workflow id has now.
     func begin(
         _ plain: ExecutionCommand.Start, with options: RunOptions, _ change: inout Change
     ) throws(CommandRejection) -> LogIndex {
         var start = plain
         try start.request.add(options)
-        let last = lookUp(workflowID: start.request.workflowID)?.id
+        let last = engine.lookUp(workflowID: start.request.workflowID)?.id
         let result: ExecutionResult
-        do throws(ExecutionRejection) { result = try apply(start, &change) } catch {
+        do throws(ExecutionRejection) { result = try engine.starts.apply(start, &change) } catch {
             switch (error, last) {
             case (.alreadyStarted, let last?): throw .alreadyExists(last)
             case (.alreadyEnded, let last?): throw .alreadyEnded(last)
             case (.exhausted, _):
-                throw .limitExceeded(.runningCount, value: runningCount + 1, max: change.limits.runningCountMax)
+                throw .limitExceeded(.runningCount, value: engine.runningCount + 1, max: change.limits.runningCountMax)
             case (.invalid(let reason), _): throw .invalid(reason)
             default: throw .invalid("the run cannot begin: \(error)")
             }
@@ -79,7 +79,7 @@ extension Temporal.StartWorkflowExecutionRequest {
 }
 
 extension Execution {
-    /// In the terms of Raftoral's own API.
+    /// The memo in the terms of Raftoral's own API.
     package var memo: [String: Payload] {
         request.memo?.fields.compactMapValues { (try? Temporal.Payload(decoding: $0)).map { Payload($0) } } ?? [:]
     }
@@ -93,6 +93,27 @@ extension Execution {
 
     package var searchAttributes: [String: Payload] {
         request.searchAttributes?.indexedFields.mapValues { Payload($0) } ?? [:]
+    }
+
+    /// Names what clients of the public contract start functions by.
+    public static let functionQueue = "raftoral/functions"
+
+    /// As `function`, with the records, which an ended run does not keep. Precondition: the history of such a run is whole.
+    public var wholeFunction: WorkflowRun? {
+        guard let function, !isRunning else { return function }
+        let copy = Execution(id: function.id, state: state)
+        copy.history = history
+        copy.swift.followHistory()
+        return copy.function
+    }
+
+    /// The run in the terms of Raftoral's own API. That of a worker has only its input and its end.
+    public var outline: WorkflowRun? {
+        if let function { return function }
+        let copy = Execution(id: id, state: state)
+        copy.state.function = FunctionState()
+        for id in isRunning ? [1] : [1, history.count] { if let event = history.event(id) { copy.swift.follow(event) } }
+        return copy.function
     }
 }
 

@@ -6,7 +6,7 @@ extension ExecutionCommand.Park: EngineCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.task(run), &change) { run, _ in run.park(at: eventCount) }
+        engine.update(try engine.task(run), &change) { run, _ in run.swift.park(at: eventCount) }
     }
 }
 
@@ -15,7 +15,7 @@ extension ExecutionCommand.ReportTrouble: EngineCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.task(run), &change) { run, change in run.apply(self, change) }
+        engine.update(try engine.task(run), &change) { run, change in run.trouble.apply(self, change) }
     }
 }
 

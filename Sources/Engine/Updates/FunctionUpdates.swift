@@ -3,44 +3,65 @@ import RaftoralModel
 import RaftoralTemporalMessages
 
 // Updates of functions inside nodes. A function has no validators: it gets every update, and its answer may be a refusal.
-extension Execution {
+extension UpdatePart {
     func accept(
         _ request: Temporal.Request, _ updateID: String, _ change: inout Change
     ) throws(ExecutionRejection) {
         let encoded = request.encoded()
-        guard history.byteCount + encoded.count <= change.limits.historyByteCountPerRunMax else {
-            state.updates.removeLast()
-            throw .invalid("the workflow's history has \(history.byteCount) bytes, and no space for the update")
+        guard run.history.byteCount + encoded.count <= change.limits.historyByteCountPerRunMax else {
+            run.state.updates.removeLast()
+            throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the update")
         }
-        let place = state.updates.count - 1
+        let place = run.state.updates.count - 1
         registerCallbacks(ofUpdateAt: place, change)
-        state.updates[place].request = nil
-        state.updates[place].acceptedEventID = history.nextEventID
-        record(
+        run.state.updates[place].request = nil
+        run.state.updates[place].acceptedEventID = run.history.nextEventID
+        run.record(
             [
                 .workflowExecutionUpdateAcceptedEventAttributes(
                     .init(
                         protocolInstanceID: updateID, acceptedRequestMessageID: updateID + "/request",
-                        acceptedRequestSequencingEventID: history.count, acceptedRequest: encoded))
+                        acceptedRequestSequencingEventID: run.history.count, acceptedRequest: encoded))
             ], &change)
     }
 
-    /// What the function has recorded is the answer to an update.
+    /// Completes the update that this record answers.
     func answerUpdate(_ answer: HistoryEvent, _ change: borrowing Change) {
-        guard let updateID = function?.update(answeredBy: answer),
-            let place = state.updates.firstIndex(where: { $0.updateID == updateID })
+        guard let updateID = run.function?.update(answeredBy: answer),
+            let place = run.state.updates.firstIndex(where: { $0.updateID == updateID })
         else { return }
         let outcome: Temporal.Outcome.Value =
             answer.failure.isEmpty
             ? .success((answer.value ?? .null).list)
             : .failure(FunctionFailure(message: answer.failure, error: answer.value).encoded())
-        state.updates[place].completedEventID = append(
+        run.state.updates[place].completedEventID = run.append(
             .workflowExecutionUpdateCompletedEventAttributes(
                 .init(
                     meta: .init(updateID: updateID, identity: "raftoral"),
                     outcome: Temporal.Outcome(value: outcome).encoded(),
-                    acceptedEventID: state.updates[place].acceptedEventID)), change)
-        triggerCallbacks(of: state.updates[place], change)
+                    acceptedEventID: run.state.updates[place].acceptedEventID)), change)
+        run.callbacks.trigger(of: run.state.updates[place], change)
+    }
+
+    /// The callers of unread updates send them to the next run. It inherits the ids of the others like those of signals, so that a
+    /// repeated call finds its way back here.
+    func release(updates unread: Set<UTF8Key>, _ change: borrowing Change) {
+        for place in run.state.updates.indices {
+            let updateID = run.state.updates[place].updateID
+            if unread.contains(UTF8Key(updateID)) {
+                run.state.updates[place].acceptedEventID = 0
+            } else {
+                run.signals.remember(Self.inheritedUpdatePrefix + updateID, change)
+            }
+        }
+    }
+
+    private static let inheritedUpdatePrefix = "raftoral/update/"
+
+    /// Whether a run before this one has recently taken the update.
+    package func inherits(update updateID: String, _ rules: Rules) -> Bool {
+        run.signals.knows(Self.inheritedUpdatePrefix + updateID, rules)
+            && !run.state.updates.contains { $0.updateID.isExactly(updateID) }
     }
 }
 

@@ -8,9 +8,9 @@ extension ExecutionCommand.Update: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(request.workflowExecution, chain: request.firstExecutionRunID)
-        if !run.knowsUpdate(request.request?.meta?.updateID ?? "", engine.rules) { try engine.requireSpace(change) }
+        if !run.updates.knows(request.request?.meta?.updateID ?? "", engine.rules) { try engine.requireSpace(change) }
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
-            try run.admit(request, &change)
+            try run.updates.admit(request, &change)
             return .updating(run.id.index)
         }
     }

@@ -1,7 +1,21 @@
 import RaftoralTemporalMessages
 
-// Updates: changes that a worker checks, carries out and answers. One that the worker does not accept leaves nothing.
-extension Execution {
+extension Execution { package var updates: UpdatePart { UpdatePart(run: self) } }
+
+/// The updates of a run: changes that a worker checks, carries out and answers. A rejected update leaves nothing.
+/// - State: `updates`.
+package struct UpdatePart: RunPart {
+    package let run: Execution
+
+    package var all: [WorkflowUpdate] { run.state.updates }
+    var byteCount: Int { all.isEmpty ? 0 : all.reduce(0) { $0 + $1.byteCount } }
+
+    func didClose(_: borrowing Change) {
+        for place in all.indices {
+            (run.state.updates[place].request, run.state.updates[place].attachedRequests) = (nil, [])
+        }
+    }
+
     /// Updates of one run that are in progress.
     static let openUpdateCountMax = 10
     /// Updates that one run receives in all.
@@ -16,100 +30,103 @@ extension Execution {
         var request = asked.request ?? Temporal.Request()
         request.links = request.links.without(linksOf: request.completionCallbacks, change.rules)
         let updateID = request.meta?.updateID ?? ""
-        if let place = place(ofUpdate: updateID, change.rules), isRunning || state.updates[place].acceptedEventID > 0 {
+        if let place = updateIndex(of: updateID, change.rules),
+            run.isRunning || run.state.updates[place].acceptedEventID > 0
+        {
             if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: place, change) }
             return
         }
-        try requireRoom(forUpdate: request)
-        state.updates.append(
+        try requireRoom(for: request)
+        run.state.updates.append(
             WorkflowUpdate(
                 updateID: updateID, admittedIndex: change.index, request: request,
                 nexusContext: request.propagatedNexusSerializationContext))
-        if isFunction || !change.rules.discardsTasksSafely { endBackoff(change) }
-        if isFunction { return try accept(request, updateID, &change) }
+        if run.isFunction || !change.rules.discardsTasksSafely { run.endBackoff(change) }
+        if run.isFunction { return try accept(request, updateID, &change) }
         // A first task that is due has to stay, whatever becomes of the update.
-        scheduleWorkflowTask(&change, isSpeculative: state.previousStartedEventID > 0)
+        run.workflowTask.schedule(&change, isSpeculative: run.workflowTask.previousStartedEventID > 0)
     }
 
     /// Refuses a new update that the run cannot take.
-    func requireRoom(forUpdate request: Temporal.Request) throws(ExecutionRejection) {
-        guard isRunning else { throw .notFound("workflow execution already completed") }
-        if isPaused { throw .precondition("Workflow is paused. Cannot update the workflow.") }
-        if isTaskFailing {
+    func requireRoom(for request: Temporal.Request) throws(ExecutionRejection) {
+        guard run.isRunning else { throw .notFound("workflow execution already completed") }
+        if run.isPaused { throw .precondition("Workflow is paused. Cannot update the workflow.") }
+        if run.workflowTask.isFailing {
             throw .notReady("Unable to perform workflow execution update due to Workflow Task in failed state.")
         }
         // Updates that a Swift workflow does not ask for must not keep out the one that it waits for.
         guard
-            state.updates.count(where: { $0.completedEventID == 0 }) < Self.openUpdateCountMax
-                || function?.waits(forUpdate: FunctionUpdate(request.encoded()).name) == true
+            run.state.updates.count(where: { $0.completedEventID == 0 }) < Self.openUpdateCountMax
+                || run.function?.waits(forUpdate: FunctionUpdate(request.encoded()).name) == true
         else {
             throw .exhausted(
                 "limit on number of concurrent in-flight updates has been reached (\(Self.openUpdateCountMax))")
         }
-        guard state.updates.count < Self.updateCountMax else {
+        guard run.state.updates.count < Self.updateCountMax else {
             throw .precondition("limit on number of total updates has been reached (\(Self.updateCountMax))")
         }
         // The waiting updates travel with the first event, at least.
-        let waiting = request.byteCount + waitingUpdateByteCount
-        guard isFunction || waiting + history.slice(from: 1, through: 1).count <= Validation.answerByteCountMax else {
+        let waiting = request.byteCount + waitingByteCount
+        guard run.isFunction || waiting + run.history.slice(from: 1, through: 1).count <= Validation.answerByteCountMax
+        else {
             throw .exhausted("updates of \(waiting) bytes do not fit into one workflow task: try again later")
         }
-        if !request.completionCallbacks.isEmpty { try requireRoom(for: request.completionCallbacks) }
+        if !request.completionCallbacks.isEmpty { try run.callbacks.requireRoom(for: request.completionCallbacks) }
     }
 
     /// The open ones are the last ones.
-    private func place(ofUpdate updateID: String, _ rules: Rules) -> Int? {
-        state.updates.indices.last { rules.isSame(state.updates[$0].updateID, updateID) }
+    private func updateIndex(of updateID: String, _ rules: Rules) -> Int? {
+        run.state.updates.indices.last { rules.isSame(run.state.updates[$0].updateID, updateID) }
     }
 
     /// A run that has ended knows those that were completed.
-    func knowsUpdate(_ updateID: String, _ rules: Rules) -> Bool {
-        place(ofUpdate: updateID, rules).map { isRunning || state.updates[$0].completedEventID > 0 } ?? false
+    func knows(_ updateID: String, _ rules: Rules) -> Bool {
+        updateIndex(of: updateID, rules).map { run.isRunning || run.state.updates[$0].completedEventID > 0 } ?? false
     }
 
-    /// Those that come with a task that is out: it is handed out after all else that its entry does.
-    func updates(with task: PendingWorkflowTask) -> [WorkflowUpdate] {
-        let waiting = state.updates.filter { $0.request != nil && $0.admittedIndex <= task.startedIndex }
+    /// The updates that travel with a started task. An entry hands out a task after all else that it does.
+    func delivered(with task: PendingWorkflowTask) -> [WorkflowUpdate] {
+        let waiting = run.state.updates.filter { $0.phase == .admitted && $0.admittedIndex <= task.startedIndex }
         guard let suspect = waiting.first(where: \.isSuspect) else { return waiting }
-        // Those of a reset are in the history, so the worker sees them in any case.
+        // The updates of a reset are in the history, so the worker sees them in any case.
         return waiting.filter { $0.admittedEventID > 0 } + [suspect]
     }
 
-    /// Some have not been accepted yet.
-    var hasWaitingUpdates: Bool { state.updates.contains { $0.request != nil } }
+    /// An update waits to be accepted.
+    var areWaiting: Bool { run.state.updates.contains { $0.phase == .admitted } }
 
-    var waitingUpdateByteCount: Int { state.updates.reduce(0) { $0 + ($1.request?.byteCount ?? 0) } }
+    var waitingByteCount: Int { run.state.updates.reduce(0) { $0 + ($1.request?.byteCount ?? 0) } }
 
     /// The task has failed in a way that may pass. True: that has happened so often that its updates may be the cause.
     ///
     /// Each new event makes the next attempt a first one, so in a busy run only the updates can keep count.
     func countFailure(of task: PendingWorkflowTask, _ change: borrowing Change) -> Bool {
-        var isRepeated = isTaskFailing
+        var isRepeated = run.workflowTask.isFailing
         guard change.rules.abortsUpdates else { return isRepeated }
-        for update in updates(with: task) where update.admittedEventID == 0 {
-            guard let place = place(ofUpdate: update.updateID, change.rules) else { continue }
-            state.updates[place].failedTaskCount += 1
-            if state.updates[place].failedTaskCount >= Self.failedTaskCountMax { isRepeated = true }
+        for update in delivered(with: task) where update.admittedEventID == 0 {
+            guard let place = updateIndex(of: update.updateID, change.rules) else { continue }
+            run.state.updates[place].failedTaskCount += 1
+            if run.state.updates[place].failedTaskCount >= Self.failedTaskCountMax { isRepeated = true }
         }
         return isRepeated
     }
 
     /// The task has broken. An update that came with it alone fails; several are tried one by one. False: there was none.
-    func abortUpdates(of task: PendingWorkflowTask, _ change: inout Change) -> Bool {
+    func abort(of task: PendingWorkflowTask, _ change: inout Change) -> Bool {
         guard change.rules.abortsUpdates, !change.injectedBugs.keepsBreakingUpdates else { return false }
-        let updateIDs = updates(with: task).filter { $0.admittedEventID == 0 }.map(\.updateID)
+        let updateIDs = delivered(with: task).filter { $0.admittedEventID == 0 }.map(\.updateID)
         for updateID in updateIDs {
-            guard let place = place(ofUpdate: updateID, change.rules) else { continue }
-            state.updates[place].isSuspect = true
+            guard let place = updateIndex(of: updateID, change.rules) else { continue }
+            run.state.updates[place].isSuspect = true
             guard updateIDs.count == 1 else { continue }
-            state.updates.remove(at: place)
-            change.effects.append(.updateAborted(id.index, updateID: updateID))
+            run.state.updates.remove(at: place)
+            change.effects.append(.updateAborted(run.id.index, updateID: updateID))
         }
         return !updateIDs.isEmpty
     }
 
-    func updateMessages(for task: PendingWorkflowTask) -> [Temporal.Message] {
-        let unknown = updates(with: task).filter { update in
+    func messages(for task: PendingWorkflowTask) -> [Temporal.Message] {
+        let unknown = delivered(with: task).filter { update in
             update.admittedEventID == 0 && !task.deliveredUpdateIDs.contains { $0.isExactly(update.updateID) }
         }
         return unknown.map { update in
@@ -118,7 +135,7 @@ extension Execution {
                 body: Temporal.AnyValue(
                     typeUrl: "type.googleapis.com/temporal.api.update.v1.Request",
                     value: update.request?.encoded() ?? []),
-                sequencingID: .eventID(visibleEventCount - 1))
+                sequencingID: .eventID(run.visibleEventCount - 1))
         }
     }
 
@@ -132,26 +149,26 @@ extension Execution {
         for message in messages {
             guard let answer = UpdateAnswer(message) else { return bad("message '\(message.id)' cannot be read") }
             let id = message.protocolInstanceID
-            let place = place(ofUpdate: id, rules) ?? -1
-            let update = place < 0 ? nil : state.updates[place]
+            let place = updateIndex(of: id, rules) ?? -1
+            let update = place < 0 ? nil : run.state.updates[place]
             // A second outcome would be stored, too.
             if rules.boundsState, answered.contains(place) { return bad("update '\(id)' has its outcome already") }
             switch answer {
             case .acceptance:
-                guard update?.request != nil, accepted.insert(place).inserted else {
+                guard update?.phase == .admitted, accepted.insert(place).inserted else {
                     return bad("update '\(id)' does not wait to be accepted")
                 }
                 continue
             case .response(let response):
                 let isOpen =
                     accepted.remove(place) != nil
-                    || update.map { $0.request == nil && $0.completedEventID == 0 } ?? false
+                    || update?.phase == .accepted
                 guard isOpen else { return bad("update '\(id)' does not wait for its end") }
                 if rules.boundsState, response.outcome.count > Validation.eventByteCountMax {
                     return bad("the outcome of update '\(id)' exceeds size limit.")
                 }
             case .rejection:
-                guard update?.request != nil, !rules.ordersUpdateAnswers || !accepted.contains(place) else {
+                guard update?.phase == .admitted, !rules.ordersUpdateAnswers || !accepted.contains(place) else {
                     return bad("update '\(id)' does not wait")
                 }
             }
@@ -167,42 +184,42 @@ extension Execution {
 
     func apply(_ message: Temporal.Message, _ change: inout Change) {
         guard let answer = UpdateAnswer(message),
-            let place = place(ofUpdate: message.protocolInstanceID, change.rules)
+            let place = updateIndex(of: message.protocolInstanceID, change.rules)
         else { return }
         // A run that has ended takes no more events.
-        guard isRunning || answer.isRejection else { return }
+        guard run.isRunning || answer.isRejection else { return }
         switch answer {
         case .acceptance(let acceptance):
             // After a reset the history has the request already.
-            let asked = state.updates[place].admittedEventID > 0 ? nil : state.updates[place].request
+            let asked = run.state.updates[place].admittedEventID > 0 ? nil : run.state.updates[place].request
             let accepted = Temporal.WorkflowExecutionUpdateAcceptedEventAttributes(
                 protocolInstanceID: message.protocolInstanceID,
                 acceptedRequestMessageID: acceptance.acceptedRequestMessageID,
                 acceptedRequestSequencingEventID: acceptance.acceptedRequestSequencingEventID,
                 acceptedRequest: asked?.encoded() ?? [])
-            state.updates[place].acceptedEventID = append(
+            run.state.updates[place].acceptedEventID = run.append(
                 .workflowExecutionUpdateAcceptedEventAttributes(accepted), change, links: asked?.links ?? [])
             registerCallbacks(ofUpdateAt: place, change)
-            state.updates[place].request = nil
+            run.state.updates[place].request = nil
         case .response(let response):
-            state.updates[place].completedEventID = append(
+            run.state.updates[place].completedEventID = run.append(
                 .workflowExecutionUpdateCompletedEventAttributes(
                     Temporal.WorkflowExecutionUpdateCompletedEventAttributes(
                         meta: response.meta, outcome: response.outcome,
-                        acceptedEventID: state.updates[place].acceptedEventID)), change)
-            triggerCallbacks(of: state.updates[place], change)
+                        acceptedEventID: run.state.updates[place].acceptedEventID)), change)
+            run.callbacks.trigger(of: run.state.updates[place], change)
         case .rejection(let rejection): reject(place, rejection.failure, &change)
         }
     }
 
     private func reject(_ place: Int, _ failure: [UInt8], _ change: inout Change) {
-        let update = state.updates.remove(at: place)
-        // It has callbacks if it was accepted before a reset.
-        triggerCallbacks(of: update, change)
-        change.effects.append(.updateRejected(id.index, updateID: update.updateID, failure: failure))
+        let update = run.state.updates.remove(at: place)
+        // The update has callbacks if it was accepted before a reset.
+        run.callbacks.trigger(of: update, change)
+        change.effects.append(.updateRejected(run.id.index, updateID: update.updateID, failure: failure))
     }
 
-    /// Those that came with the task, and of which the worker says nothing.
+    /// Rejects the updates that came with the task, and that the worker has ignored.
     func reject(unanswered updateIDs: [String], _ change: inout Change) {
         guard !updateIDs.isEmpty else { return }
         let failure = Temporal.Failure(
@@ -212,11 +229,63 @@ extension Execution {
             failureInfo: .applicationFailureInfo(
                 Temporal.ApplicationFailureInfo(type: "UnprocessedUpdate", nonRetryable: true)))
         for id in updateIDs {
-            guard let place = place(ofUpdate: id, change.rules), state.updates[place].acceptedEventID == 0 else {
+            guard let place = updateIndex(of: id, change.rules), run.state.updates[place].acceptedEventID == 0 else {
                 continue
             }
             reject(place, failure.encoded(), &change)
         }
+    }
+
+    // MARK: - Callbacks
+
+    /// The callbacks of the updates that no worker has accepted yet.
+    var unacceptedCallbacks: [Temporal.Callback] {
+        run.state.updates.flatMap { update in
+            (update.request?.completionCallbacks ?? []) + update.attachedRequests.flatMap(\.completionCallbacks)
+        }
+    }
+
+    /// A further request has the id of an update. Its caller gets the outcome at once if there is one.
+    func attach(
+        _ request: Temporal.Request, toUpdateAt place: Int, _ change: borrowing Change
+    ) throws(ExecutionRejection) {
+        let update = run.state.updates[place]
+        let waiting = update.attachedRequests + [update.request].compactMap { $0 }
+        guard run.isRunning, update.completedEventID == 0, !run.callbacks.hasCallbacks(of: request),
+            !waiting.contains(where: { $0.requestID.isExactly(request.requestID) })
+        else { return }
+        try run.callbacks.requireRoom(for: request.completionCallbacks)
+        guard update.acceptedEventID == 0 else { return run.callbacks.registerCallbacks(of: request, change) }
+        run.state.updates[place].attachedRequests.append(
+            .init(meta: request.meta, requestID: request.requestID, completionCallbacks: request.completionCallbacks))
+    }
+
+    /// Precondition: the update still has its request.
+    func registerCallbacks(ofUpdateAt place: Int, _ change: borrowing Change) {
+        if let request = run.state.updates[place].request { run.callbacks.registerCallbacks(of: request, change) }
+        for request in run.state.updates[place].attachedRequests {
+            run.callbacks.registerCallbacks(of: request, change)
+        }
+        run.state.updates[place].attachedRequests = []
+    }
+
+    // MARK: - Resets
+
+    func inherit(_ updates: [WorkflowUpdate], _ rules: Rules) {
+        for update in updates where !knows(update.updateID, rules) { run.state.updates.append(update) }
+    }
+
+    /// Admits an update from after the reset point again.
+    func reapply(_ bytes: [UInt8], _ change: borrowing Change) {
+        guard let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
+            !knows(updateID, change.rules)
+        else { return }
+        let eventID = run.append(
+            .workflowExecutionUpdateAdmittedEventAttributes(.init(request: bytes, origin: .reapply)), change)
+        run.state.updates.append(
+            WorkflowUpdate(
+                updateID: updateID, request: request, admittedEventID: eventID,
+                nexusContext: request.propagatedNexusSerializationContext))
     }
 }
 
@@ -253,29 +322,29 @@ public enum UpdateStage: Equatable, Sendable {
     case unknown
 }
 
-extension Execution {
+extension UpdatePart {
     /// The event that `stage` reads; 0: none.
-    public func outcomeEventID(ofUpdate updateID: String, _ rules: Rules) -> Int64 {
-        place(ofUpdate: updateID, rules).map { state.updates[$0].completedEventID } ?? 0
+    package func outcomeEventID(ofUpdate updateID: String, _ rules: Rules) -> Int64 {
+        updateIndex(of: updateID, rules).map { run.state.updates[$0].completedEventID } ?? 0
     }
 
-    public func stage(ofUpdate updateID: String, _ rules: Rules) -> UpdateStage {
-        guard let update = place(ofUpdate: updateID, rules).map({ state.updates[$0] }) else { return .unknown }
+    package func stage(ofUpdate updateID: String, _ rules: Rules) -> UpdateStage {
+        guard let update = updateIndex(of: updateID, rules).map({ run.state.updates[$0] }) else { return .unknown }
         if update.completedEventID > 0 {
-            guard history.has(update.completedEventID),
+            guard run.history.has(update.completedEventID),
                 case .workflowExecutionUpdateCompletedEventAttributes(let end)? =
-                    history.event(update.completedEventID)?.attributes
+                    run.history.event(update.completedEventID)?.attributes
             else { return .unknown }
             return .completed(end.outcome)
         }
-        if isRunning { return update.acceptedEventID > 0 ? .accepted : .admitted }
+        if run.isRunning { return update.acceptedEventID > 0 ? .accepted : .admitted }
         guard update.acceptedEventID > 0 else { return .unseen }
         return .completed(Temporal.Outcome(value: .failure(Temporal.Failure.ofAbandonedUpdate.encoded())).encoded())
     }
 
     /// Names the Nexus operation that has asked for the update, so that SDKs can decode its outcome.
     package func nexusContext(ofUpdate updateID: String, _ rules: Rules) -> [UInt8] {
-        place(ofUpdate: updateID, rules).map { state.updates[$0].nexusContext } ?? []
+        updateIndex(of: updateID, rules).map { run.state.updates[$0].nexusContext } ?? []
     }
 }
 
@@ -295,12 +364,22 @@ extension Temporal.Request {
 }
 
 extension WorkflowUpdate {
+    enum Phase {
+        /// The update waits for a worker to accept or reject it.
+        case admitted
+        case accepted
+        case completed
+    }
+
+    /// The phase in a running run. An ended run has dropped the requests.
+    var phase: Phase { request != nil ? .admitted : completedEventID == 0 ? .accepted : .completed }
+
     var byteCount: Int {
         attachedRequests.reduce(100 + (request?.byteCount ?? 0) + nexusContext.count) { $0 + 100 + $1.byteCount }
     }
 }
 
-/// What a worker says of an update.
+/// A worker's answer to an update.
 enum UpdateAnswer {
     case acceptance(Temporal.Acceptance)
     case response(Temporal.Response)
@@ -324,4 +403,34 @@ enum UpdateAnswer {
     }
 
     var isRejection: Bool { if case .rejection = self { true } else { false } }
+}
+
+extension ExecutionState {
+    var updateCount: Int { updates.count }
+
+    /// Rebuilds the updates of a reset from an event before its point.
+    mutating func replayUpdates(_ attributes: Temporal.HistoryEvent.Attributes, id: Int64) {
+        switch attributes {
+        case .workflowExecutionUpdateAdmittedEventAttributes(let admitted):
+            let request = try? Temporal.Request(decoding: admitted.request)
+            updates.append(
+                WorkflowUpdate(
+                    updateID: request?.meta?.updateID ?? "", request: request, admittedEventID: id,
+                    nexusContext: request?.propagatedNexusSerializationContext ?? []))
+        case .workflowExecutionUpdateAcceptedEventAttributes(let accepted):
+            let request =
+                updates.last { $0.updateID == accepted.protocolInstanceID }?.request
+                ?? (try? Temporal.Request(decoding: accepted.acceptedRequest))
+            updates.removeAll { $0.updateID == accepted.protocolInstanceID }
+            updates.append(
+                WorkflowUpdate(
+                    updateID: accepted.protocolInstanceID, acceptedEventID: id,
+                    nexusContext: request?.propagatedNexusSerializationContext ?? []))
+        case .workflowExecutionUpdateCompletedEventAttributes(let end):
+            for place in updates.indices where updates[place].acceptedEventID == end.acceptedEventID {
+                updates[place].completedEventID = id
+            }
+        default: return
+        }
+    }
 }

@@ -3,7 +3,7 @@ import RaftoralTemporalMessages
 
 // Search attributes that follow from the state of a run. They are not stored, so no other run inherits them.
 extension Execution {
-    /// For descriptions and lists: those that were set, and the computed ones.
+    /// Descriptions and lists show the attributes that were set, and the computed ones.
     package var shownSearchAttributes: Temporal.SearchAttributes? {
         var shown = state.listedAttributes
         func show(_ name: String, _ keywords: [String]) {
@@ -11,14 +11,14 @@ extension Execution {
             fields[name] = Temporal.Payload(keywords: keywords)
             shown = Temporal.SearchAttributes(indexedFields: fields)
         }
-        if let builds = state.versioning?.buildIDs, !builds.isEmpty {
+        if let builds = version.current?.buildIDs, !builds.isEmpty {
             show("BuildIds", builds)
-        } else if !state.resetPoints.isEmpty {
-            show("BuildIds", ["unversioned"] + state.resetPoints.map { "unversioned:\($0.buildID)" })
+        } else if !reset.points.isEmpty {
+            show("BuildIds", ["unversioned"] + reset.points.map { "unversioned:\($0.buildID)" })
         }
-        let pausedTypes = Set(activities.compactMap { $0.pause == nil ? nil : $0.attributes.activityType?.name })
+        let pausedTypes = Set(activities.open.compactMap { $0.pause == nil ? nil : $0.attributes.activityType?.name })
         var pauses = pausedTypes.ordered().map { "property:activityType=\($0)" }
-        if let pause = currentPause {
+        if let pause = pause.current {
             pauses += ["Workflow:\(request.workflowID)"] + (pause.reason.isEmpty ? [] : ["Reason:\(pause.reason)"])
         }
         if !pauses.isEmpty { show("TemporalPauseInfo", pauses) }

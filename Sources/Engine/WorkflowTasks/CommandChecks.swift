@@ -39,20 +39,14 @@ struct OpenIDs<Element: Pending> {
 }
 
 // Whether the commands of a workflow task can be carried out. Nothing is changed before all are known to be right.
-extension Execution {
-    /// Open timers of one run.
-    static let openTimerCountMax = 10_000
-    /// What a run keeps for its open activities, timers and messages. Commands and heartbeats beyond it are refused.
-    /// Failures of attempts may add 4 KiB for each activity.
-    static let openByteCountMax = 16 << 20
-
+extension WorkerCommands {
     /// The first command that cannot be carried out.
     func problem(in commands: [Temporal.Command], _ change: borrowing Change) -> CommandProblem? {
         let rules = change.rules
-        var timers = OpenIDs(self.timers, rules)
-        var activities = OpenIDs(self.activities, rules)
-        var childCount = state.children.count
-        var messageCount = state.outbox.count
+        var timers = OpenIDs(run.timers.open, rules)
+        var activities = OpenIDs(run.activities.open, rules)
+        var childCount = run.children.open.count
+        var messageCount = run.outbox.messages.count
         var addedByteCount = 0
         var hasOperations = false
         for (position, command) in commands.enumerated() {
@@ -61,53 +55,54 @@ extension Execution {
                     cause: .unhandledCommand, reason: "a command that ends the workflow has to be the last one")
             }
             // Swift workflows have limits of their own.
-            if !isFunction, let problem = Validation.command(command, change) ?? boundProblem(in: command, change) {
+            if !run.isFunction, let problem = Validation.command(command, change) ?? boundProblem(in: command, change) {
                 return problem
             }
             switch command.attributes {
             case .scheduleActivityTaskCommandAttributes(let activity):
-                if let problem = problem(in: activity, among: activities) { return problem }
+                if let problem = run.activities.problem(in: activity, among: activities) { return problem }
                 activities.set(activity.activityID, isOpen: true)
                 addedByteCount += activity.optionByteCount
             case .startTimerCommandAttributes(let timer):
                 guard !timer.timerID.isEmpty, timer.startToFireTimeout != nil else {
                     return CommandProblem(cause: .badStartTimerAttributes, reason: "the timer has no id or no time")
                 }
-                guard timers.count < Self.openTimerCountMax else {
+                guard timers.count < TimerPart.openTimerCountMax else {
                     return CommandProblem(
                         cause: .badStartTimerAttributes,
-                        reason: "\(timers.count) timers are open; at most \(Self.openTimerCountMax) may be")
+                        reason: "\(timers.count) timers are open; at most \(TimerPart.openTimerCountMax) may be")
                 }
-                // One that has fired unseen may still be cancelled, so its id is taken.
+                // A timer that has fired unseen may still be cancelled, so its id is taken.
                 let isUnseen =
-                    rules.comparesBytes && !timers.wasChanged(timer.timerID) && hasFired(timer.timerID, rules)
+                    rules.comparesBytes && !timers.wasChanged(timer.timerID)
+                    && run.timers.hasFired(timer.timerID, rules)
                 guard !timers.contains(timer.timerID), !isUnseen else {
                     return CommandProblem(
                         cause: .startTimerDuplicateID, reason: "the workflow has a timer '\(timer.timerID)' already")
                 }
                 timers.set(timer.timerID, isOpen: true)
             case .cancelTimerCommandAttributes(let cancel):
-                guard timers.contains(cancel.timerID) || hasFired(cancel.timerID, rules) else {
+                guard timers.contains(cancel.timerID) || run.timers.hasFired(cancel.timerID, rules) else {
                     return CommandProblem(
                         cause: .badCancelTimerAttributes, reason: "the workflow has no timer '\(cancel.timerID)'")
                 }
                 timers.set(cancel.timerID, isOpen: false)
             case .requestCancelActivityTaskCommandAttributes(let cancel):
-                guard isCancellable(cancel.scheduledEventID, schedulesMore: activities.count > 0) else {
+                guard run.activities.isCancellable(cancel.scheduledEventID, schedulesMore: activities.count > 0) else {
                     return CommandProblem(
                         cause: .badRequestCancelActivityAttributes,
                         reason: "the workflow has no activity with event \(cancel.scheduledEventID)")
                 }
             case .startChildWorkflowExecutionCommandAttributes(let child):
-                if let problem = problem(in: child, openCount: childCount) { return problem }
+                if let problem = run.children.problem(in: child, openCount: childCount) { return problem }
                 childCount += 1
                 addedByteCount += child.request.byteCount
             case .signalExternalWorkflowExecutionCommandAttributes(let signal):
-                if let problem = problem(in: signal, openCount: messageCount) { return problem }
+                if let problem = run.outbox.problem(in: signal, openCount: messageCount) { return problem }
                 messageCount += 1
                 addedByteCount += signal.input.count + signal.header.count
             case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
-                if let problem = problem(in: cancel, openCount: messageCount) { return problem }
+                if let problem = run.outbox.problem(in: cancel, openCount: messageCount) { return problem }
                 messageCount += 1
             case .recordMarkerCommandAttributes(let marker) where marker.markerName.isEmpty:
                 return CommandProblem(cause: .badRecordMarkerAttributes, reason: "the marker has no name")
@@ -123,20 +118,15 @@ extension Execution {
             default: break
             }
         }
-        if hasOperations, let problem = problem(inOperationsOf: commands, change) { return problem }
-        guard hasRoom(for: addedByteCount, change) else {
+        if hasOperations, let problem = run.operations.problem(inOperationsOf: commands, change) { return problem }
+        guard run.hasRoom(for: addedByteCount, change) else {
             return CommandProblem(
                 cause: .payloadsTooLarge,
                 reason:
-                    "the open activities and messages of the workflow would take \(openByteCount + addedByteCount) bytes; "
-                    + "at most \(Self.openByteCountMax) are allowed: wait for some of them first")
+                    "the open activities and messages of the workflow would take \(run.openByteCount + addedByteCount) bytes; "
+                    + "at most \(Execution.openByteCountMax) are allowed: wait for some of them first")
         }
         return problem(inUpsertsOf: commands, rules)
-    }
-
-    /// A run from an earlier release may be beyond the limit already, and continues as long as it does not grow.
-    func hasRoom(for byteCount: Int, _ change: borrowing Change) -> Bool {
-        byteCount <= 0 || !change.rules.boundsState || openByteCount + byteCount <= Self.openByteCountMax
     }
 
     private func boundProblem(in command: Temporal.Command, _ change: borrowing Change) -> CommandProblem? {
@@ -149,7 +139,7 @@ extension Execution {
             case .continueAsNewWorkflowExecutionCommandAttributes(let next): next.searchAttributes
             default: nil
             }
-        return attributes?.problem(attributeTypes, present: request.searchAttributes).map {
+        return attributes?.problem(run.attributeTypes, present: run.request.searchAttributes).map {
             CommandProblem(cause: .badSearchAttributes, reason: $0)
         }
     }
@@ -160,35 +150,22 @@ extension Execution {
         for command in commands {
             switch command.attributes {
             case .upsertWorkflowSearchAttributesCommandAttributes(let upsert):
-                if after == nil { after = request }
+                if after == nil { after = run.request }
                 after?.merge(upsert.searchAttributes?.indexedFields ?? [:])
             case .modifyWorkflowPropertiesCommandAttributes(let modify):
-                if after == nil { after = request }
+                if after == nil { after = run.request }
                 after?.merge(memo: modify.upsertedMemo?.fields ?? [:])
             default: continue
             }
         }
         guard let after else { return nil }
         if rules.checksSearchAttributes,
-            let reason = after.searchAttributes?.sizeProblem(present: request.searchAttributes)
+            let reason = after.searchAttributes?.sizeProblem(present: run.request.searchAttributes)
         {
             return CommandProblem(cause: .badSearchAttributes, reason: reason)
         }
         return Validation.payload(after.listedByteCount, "Memo").map {
             CommandProblem(cause: .badModifyWorkflowPropertiesAttributes, reason: $0)
         }
-    }
-
-    /// While the task was out.
-    private func hasFired(_ timerID: String, _ rules: Rules) -> Bool {
-        state.bufferedEvents.contains { $0.attributes?.firedTimerID.map { rules.isSame($0, timerID) } ?? false }
-    }
-
-    /// One that is under way, or whose end the worker has not seen yet.
-    private func isCancellable(_ scheduledEventID: Int64, schedulesMore: Bool) -> Bool {
-        activities.place(ofEvent: scheduledEventID) != nil
-            || state.bufferedEvents.contains { $0.attributes?.endedActivity == scheduledEventID }
-            // Scheduled by the same completion: its id is known by counting.
-            || schedulesMore && scheduledEventID > history.count
     }
 }

@@ -8,61 +8,58 @@ struct CommandOutcome {
     var changesRequest = false
 }
 
-// The commands of workers.
-extension Execution {
+extension Execution { var commands: WorkerCommands { WorkerCommands(run: self) } }
+
+/// Checks the commands of a workflow task, and passes each one to its part of the run.
+struct WorkerCommands {
+    let run: Execution
+
     func apply(
         _ command: Temporal.Command, _ completedID: Int64, _ outcome: inout CommandOutcome, _ change: inout Change
     ) {
         let metadata = command.userMetadata
         switch command.attributes {
         case .scheduleActivityTaskCommandAttributes(let activity):
-            let scheduledID = schedule(activity, completedID, metadata, &change)
+            let scheduledID = run.activities.schedule(activity, completedID, metadata, &change)
             if activity.requestEagerExecution { outcome.eagerActivities.append(scheduledID) }
         case .requestCancelActivityTaskCommandAttributes(let cancel):
-            requestCancelOfActivity(cancel.scheduledEventID, completedID, change)
-        case .startChildWorkflowExecutionCommandAttributes(let child): startChild(child, completedID, metadata, change)
+            run.activities.requestCancel(cancel.scheduledEventID, completedID, change)
+        case .startChildWorkflowExecutionCommandAttributes(let child):
+            run.children.start(child, completedID, metadata, change)
         case .signalExternalWorkflowExecutionCommandAttributes(let signal):
-            signalOther(signal, completedID, metadata, change)
+            run.outbox.send(signal, completedID, metadata, change)
         case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
-            cancelOther(cancel, completedID, metadata, change)
-        case .scheduleNexusOperationCommandAttributes(let asked): schedule(asked, completedID, metadata, change)
+            run.outbox.send(cancel, completedID, metadata, change)
+        case .scheduleNexusOperationCommandAttributes(let asked):
+            run.operations.schedule(asked, completedID, metadata, change)
         case .requestCancelNexusOperationCommandAttributes(let cancel):
-            requestCancelOfOperation(cancel.scheduledEventID, completedID, metadata, change)
+            run.operations.requestCancel(cancel.scheduledEventID, completedID, metadata, change)
         case .startTimerCommandAttributes(let timer):
-            let startedID = append(
-                .timerStartedEventAttributes(
-                    Temporal.TimerStartedEventAttributes(
-                        timerID: timer.timerID, startToFireTimeout: timer.startToFireTimeout,
-                        workflowTaskCompletedEventID: completedID)),
-                change, userMetadata: metadata)
-            timers.append(
-                PendingTimer(
-                    timerID: timer.timerID, startedEventID: startedID,
-                    fireMilliseconds: change.now + timer.startToFireTimeout.milliseconds))
-        case .cancelTimerCommandAttributes(let cancel): cancelTimer(cancel.timerID, completedID, change)
+            run.timers.start(timer, completedID, metadata, change)
+        case .cancelTimerCommandAttributes(let cancel): run.timers.cancel(cancel.timerID, completedID, change)
         case .recordMarkerCommandAttributes(let marker):
-            append(
+            run.append(
                 .markerRecordedEventAttributes(
                     Temporal.MarkerRecordedEventAttributes(
                         markerName: marker.markerName, details: marker.details,
                         workflowTaskCompletedEventID: completedID, header: marker.header, failure: marker.failure)),
                 change, userMetadata: metadata)
         case .upsertWorkflowSearchAttributesCommandAttributes(var upsert):
-            upsert.searchAttributes?.clean(attributeTypes, change.rules, keepsNulls: true)
-            append(
+            upsert.searchAttributes?.clean(run.attributeTypes, change.rules, keepsNulls: true)
+            run.append(
                 .upsertWorkflowSearchAttributesEventAttributes(
                     Temporal.UpsertWorkflowSearchAttributesEventAttributes(
                         workflowTaskCompletedEventID: completedID, searchAttributes: upsert.searchAttributes)),
                 change, userMetadata: metadata)
-            state.request.merge(upsert.searchAttributes?.indexedFields ?? [:])
+            run.state.request.merge(upsert.searchAttributes?.indexedFields ?? [:])
             outcome.changesRequest = true
         case .modifyWorkflowPropertiesCommandAttributes(let modify):
-            append(
+            run.append(
                 .workflowPropertiesModifiedEventAttributes(
                     Temporal.WorkflowPropertiesModifiedEventAttributes(
                         workflowTaskCompletedEventID: completedID, upsertedMemo: modify.upsertedMemo)),
                 change, userMetadata: metadata)
-            state.request.merge(memo: modify.upsertedMemo?.fields ?? [:])
+            run.state.request.merge(memo: modify.upsertedMemo?.fields ?? [:])
             outcome.changesRequest = true
         default: end(command, completedID, change)
         }
@@ -70,30 +67,20 @@ extension Execution {
 
     private func end(_ command: Temporal.Command, _ completedID: Int64, _ change: borrowing Change) {
         switch command.attributes {
-        case .completeWorkflowExecutionCommandAttributes(let complete): end(with: complete.result, completedID, change)
-        case .failWorkflowExecutionCommandAttributes(let failure): end(after: failure.failure, completedID, change)
-        case .continueAsNewWorkflowExecutionCommandAttributes(let next): continueAsNew(next, completedID, change)
+        case .completeWorkflowExecutionCommandAttributes(let complete):
+            run.chain.end(with: complete.result, completedID, change)
+        case .failWorkflowExecutionCommandAttributes(let failure):
+            run.chain.end(after: failure.failure, completedID, change)
+        case .continueAsNewWorkflowExecutionCommandAttributes(let next):
+            run.chain.continueAsNew(next, completedID, change)
         case .cancelWorkflowExecutionCommandAttributes(let cancel):
-            close(
+            run.close(
                 .canceled,
                 .workflowExecutionCanceledEventAttributes(
                     Temporal.WorkflowExecutionCanceledEventAttributes(
                         workflowTaskCompletedEventID: completedID, details: cancel.details)), change)
         default: break
         }
-    }
-
-    private func cancelTimer(_ timerID: String, _ completedID: Int64, _ change: borrowing Change) {
-        var startedID: Int64 = 0
-        while let place = timers.place(of: timerID, change.rules) {
-            let timer = timers.remove(at: place)
-            if startedID == 0 { startedID = timer.startedEventID }
-        }
-        append(
-            .timerCanceledEventAttributes(
-                Temporal.TimerCanceledEventAttributes(
-                    timerID: timerID, startedEventID: startedID, workflowTaskCompletedEventID: completedID)),
-            change)
     }
 }
 
@@ -127,7 +114,7 @@ extension Temporal.Command {
         if case .startChildWorkflowExecutionCommandAttributes = attributes { true } else { false }
     }
 
-    /// Of the message whose place among the commands this one marks.
+    /// The id of the message that is applied at this position among the commands.
     var messageID: String? {
         if case .protocolMessageCommandAttributes(let named) = attributes { named.messageID } else { nil }
     }

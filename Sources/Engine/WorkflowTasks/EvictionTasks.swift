@@ -1,15 +1,15 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// What makes a worker drop a run from its cache, after a restore or a recovery.
-extension Execution {
+// After a restore or a recovery, these tasks make a worker drop a run from its cache.
+extension WorkflowTaskPart {
     /// A workflow task whose history has a gap. SDKs fail it before they execute any code, and evict the run of a failed task.
     package func evictionTask(token: [UInt8]) -> Temporal.PollWorkflowTaskQueueResponse {
         // The SDKs on the Rust core pass over events that they have seen, so these ids are beyond those of any history.
         let scheduledID: Int64 = 1_000_000_000
         let type = Temporal.WorkflowType(name: "raftoral-evict-after-restore")
-        let queue = Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal)
-        let time = Temporal.Timestamp(milliseconds: state.startedMilliseconds)
+        let queue = Temporal.TaskQueue(name: run.request.taskQueue?.name ?? "", kind: .normal)
+        let time = Temporal.Timestamp(milliseconds: run.state.startedMilliseconds)
         var history: [UInt8] = []
         func add(_ id: Int64, _ attributes: Temporal.HistoryEvent.Attributes) {
             EventLog.append(
@@ -19,23 +19,23 @@ extension Execution {
         let start = Temporal.WorkflowExecutionStartedEventAttributes(
             workflowType: type, taskQueue: queue,
             workflowTaskTimeout: .init(milliseconds: Self.workflowTaskTimeoutDefault),
-            originalExecutionRunID: state.runID, firstExecutionRunID: state.firstRunID, attempt: 1)
+            originalExecutionRunID: run.state.runID, firstExecutionRunID: run.state.firstRunID, attempt: 1)
         add(1, .workflowExecutionStartedEventAttributes(start))
         add(scheduledID, .workflowTaskScheduledEventAttributes(.init(taskQueue: queue, attempt: 1)))
         add(scheduledID + 1, .workflowTaskStartedEventAttributes(.init(scheduledEventID: scheduledID)))
         // SDKs report only the failure of a first attempt.
         return Temporal.PollWorkflowTaskQueueResponse(
-            taskToken: token, workflowExecution: execution, workflowType: type, startedEventID: scheduledID + 1,
+            taskToken: token, workflowExecution: run.execution, workflowType: type, startedEventID: scheduledID + 1,
             attempt: 1,
             history: history, workflowExecutionTaskQueue: queue, scheduledTime: time, startedTime: time)
     }
 
     /// Whether the worker with this sticky queue has completed the last workflow task, by an entry after `index`.
     package func isSticky(to queue: String, after index: LogIndex) -> Bool {
-        let completedID = state.previousStartedEventID + 1
-        guard state.sticky?.workerTaskQueue?.name.isExactly(queue) == true, history.has(completedID) else {
+        let completedID = run.state.previousStartedEventID + 1
+        guard run.state.sticky?.workerTaskQueue?.name.isExactly(queue) == true, run.history.has(completedID) else {
             return false
         }
-        return UInt64(clamping: history.event(completedID)?.taskID ?? 0) > index.rawValue
+        return UInt64(clamping: run.history.event(completedID)?.taskID ?? 0) > index.rawValue
     }
 }

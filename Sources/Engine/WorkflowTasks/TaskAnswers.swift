@@ -1,123 +1,53 @@
 import RaftoralTemporalMessages
 
-// What workers and readers of histories get. Made by the node that answers, from its own state.
-extension Execution {
-    /// One page of a history. It fits into a message that every client accepts.
-    public static let pageByteCountMax = 2 << 20
-    /// Events on a page of a history, unless the caller asks for another number.
-    public static let pageEventCountMax = 4_096
+// The node that answers a worker makes the task from its own state.
+extension WorkflowTaskPart {
+    var unstoredTaskEvents: [Temporal.HistoryEvent] { run.state.workflowTask.map(unstoredEvents) ?? [] }
 
-    /// A page of the history from `first` on, with the events of the pending task that are not stored yet. `next` is nil after
-    /// the last one.
-    public func page(
-        from first: Int64, countMax: Int = pageEventCountMax, storedOnly: Bool = false, beside otherByteCount: Int = 0
-    ) -> (events: [UInt8], next: Int64?) {
-        let first = max(1, first)
-        let byteCountMax = min(Self.pageByteCountMax, Validation.answerByteCountMax - otherByteCount)
-        let last = history.pageEnd(from: first, countMax: countMax, byteCountMax: byteCountMax)
-        var bytes = Array(history.slice(from: first, through: last))
-        guard last >= history.count else { return (bytes, last + 1) }
-        for event in storedOnly ? [] : unstoredTaskEvents where event.eventID >= first {
-            EventLog.append(event, to: &bytes)
-        }
-        return (bytes, nil)
-    }
-
-    /// For who waits for a result. Clients that look for the next run only behind a ContinuedAsNew get one, as the original server
-    /// does it: the end of this run is not the end of the chain.
-    public func closeEvent(followsRuns: Bool) -> [UInt8] {
-        guard !followsRuns, mayBeFollowed, state.status != .continuedAsNew, var event = history.event(history.count),
-            let next = event.attributes?.nextRunID
-        else {
-            return Array(history.slice(from: history.count, through: history.count))
-        }
-        event.eventType = .workflowExecutionContinuedAsNew
-        event.attributes = .workflowExecutionContinuedAsNewEventAttributes(
-            Temporal.WorkflowExecutionContinuedAsNewEventAttributes(newExecutionRunID: next))
-        var bytes: [UInt8] = []
-        EventLog.append(event, to: &bytes)
-        return bytes
-    }
-
-    /// Whether its end may have begun another run.
-    private var mayBeFollowed: Bool { request.retryPolicy != nil || !request.cronSchedule.isEmpty }
-
-    private var unstoredTaskEvents: [Temporal.HistoryEvent] { state.workflowTask.map(unstoredEvents) ?? [] }
-
-    /// With the events that the pending task has without a place in the history.
-    public var visibleEventCount: Int64 {
-        history.count + (state.workflowTask?.isTransient == true ? 1 : 0) + (isTaskOut ? 1 : 0)
-    }
-
-    /// For a worker that has taken the workflow task. Nil: it has ended already.
+    /// The answer for the worker that has taken the task, or nil if the task has ended already.
     /// - Parameter waiting: queries by their ids. Those that do not fit are left for the next task.
     /// - Parameter otherByteCount: of the rest of the answer in which the task travels.
-    public func workflowTaskAnswer(
+    package func answer(
         _ token: TaskToken, hasCache: Bool, queries waiting: [(id: String, query: [UInt8])] = [],
         beside otherByteCount: Int = 0
     ) -> Temporal.PollWorkflowTaskQueueResponse? {
-        guard state.workflowTask?.startedIndex == token.startedIndex, let task = try? workflowTask(token) else {
+        guard run.state.workflowTask?.startedIndex == token.startedIndex, let task = try? startedTask(token) else {
             return nil
         }
-        let first = hasCache ? state.previousStartedEventID + 1 : 1
-        let messages = updateMessages(for: task)
+        let first = hasCache ? run.state.previousStartedEventID + 1 : 1
+        let messages = run.updates.messages(for: task)
         var byteCount = messages.reduce(otherByteCount) { $0 + ($1.body?.value.count ?? 0) }
         var queries: [String: [UInt8]] = [:]
         for (id, query) in waiting {
             let size = 16 + id.utf8.count + query.count
-            guard byteCount + size + history.slice(from: first, through: first).count <= Validation.answerByteCountMax
+            guard
+                byteCount + size + run.history.slice(from: first, through: first).count <= Validation.answerByteCountMax
             else { continue }
             byteCount += size
             queries[id] = query
         }
-        let page = page(from: first, beside: byteCount)
+        let page = run.page(from: first, beside: byteCount)
         return Temporal.PollWorkflowTaskQueueResponse(
-            taskToken: token.encoded(), workflowExecution: execution, workflowType: request.workflowType,
-            previousStartedEventID: state.previousStartedEventID, startedEventID: visibleEventCount,
+            taskToken: token.encoded(), workflowExecution: run.execution, workflowType: run.request.workflowType,
+            previousStartedEventID: run.state.previousStartedEventID, startedEventID: run.visibleEventCount,
             attempt: task.attempt,
-            history: page.events, nextPageToken: position(page.next),
-            workflowExecutionTaskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
+            history: page.events, nextPageToken: run.position(page.next),
+            workflowExecutionTaskQueue: Temporal.TaskQueue(name: run.request.taskQueue?.name ?? "", kind: .normal),
             scheduledTime: Temporal.Timestamp(milliseconds: task.scheduledMilliseconds),
             startedTime: Temporal.Timestamp(milliseconds: task.startedMilliseconds), queries: queries,
             messages: messages)
     }
 
-    /// For a worker that is only asked for the state of the run, as it is after the last workflow task.
-    public func queryTaskAnswer(
+    /// The answer for a worker that only evaluates a query, on the state after the last workflow task.
+    package func queryTaskAnswer(
         token: [UInt8], query: [UInt8], hasCache: Bool
     ) -> Temporal.PollWorkflowTaskQueueResponse {
-        let page: (events: [UInt8], next: Int64?) = hasCache ? ([], nil) : page(from: 1, beside: query.count)
+        let page: (events: [UInt8], next: Int64?) = hasCache ? ([], nil) : run.page(from: 1, beside: query.count)
         return Temporal.PollWorkflowTaskQueueResponse(
-            taskToken: token, workflowExecution: execution, workflowType: request.workflowType,
-            previousStartedEventID: state.previousStartedEventID, attempt: 1, history: page.events,
-            nextPageToken: position(page.next), query: query,
-            workflowExecutionTaskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal))
-    }
-
-    public func position(_ next: Int64?) -> [UInt8] {
-        next.map { HistoryPosition(run: id.index, nextEventID: $0).encoded() } ?? []
-    }
-
-    /// For a worker that has taken the activity. Nil: it has ended already.
-    public func activityTaskAnswer(_ token: TaskToken) -> Temporal.PollActivityTaskQueueResponse? {
-        guard let activity = place(ofActivity: token).map({ activities[$0] }),
-            let scheduled = history.payloads(ofActivity: token.scheduledEventID)
-        else { return nil }
-        return Temporal.PollActivityTaskQueueResponse(
-            taskToken: token.encoded(), workflowNamespace: namespace,
-            workflowType: kind == .workflow ? request.workflowType : nil,
-            workflowExecution: kind == .workflow ? execution : .init(), activityType: activity.attributes.activityType,
-            activityID: activity.attributes.activityID,
-            header: scheduled.header, input: scheduled.input, heartbeatDetails: activity.heartbeatDetails,
-            scheduledTime: Temporal.Timestamp(milliseconds: activity.scheduledMilliseconds),
-            currentAttemptScheduledTime: Temporal.Timestamp(milliseconds: activity.attemptMilliseconds),
-            startedTime: Temporal.Timestamp(milliseconds: activity.startedMilliseconds), attempt: activity.attempt,
-            scheduleToCloseTimeout: activity.attributes.scheduleToCloseTimeout,
-            startToCloseTimeout: activity.attributes.startToCloseTimeout,
-            heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,
-            priority: Temporal.Priority.merge(activity.attributes.priority ?? [], into: request.priority),
-            activityRunID: kind == .workflow ? "" : state.runID,
-            propagatedNexusSerializationContext: kind == .workflow ? [] : standaloneActivity.nexusContext)
+            taskToken: token, workflowExecution: run.execution, workflowType: run.request.workflowType,
+            previousStartedEventID: run.state.previousStartedEventID, attempt: 1, history: page.events,
+            nextPageToken: run.position(page.next), query: query,
+            workflowExecutionTaskQueue: Temporal.TaskQueue(name: run.request.taskQueue?.name ?? "", kind: .normal))
     }
 }
 

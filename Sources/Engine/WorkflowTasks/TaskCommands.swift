@@ -7,7 +7,7 @@ extension ExecutionCommand.StartWorkflowTask: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.handOut(engine.task(run), requestID, &change) { run, change throws(ExecutionRejection) in
-            try run.startWorkflowTask(self, &change)
+            try run.workflowTask.handOut(self, &change)
         }
     }
 }
@@ -18,7 +18,7 @@ extension ExecutionCommand.ReturnWorkflowTask: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.update(engine.task(token.run), &change) { run, change throws(ExecutionRejection) in
-            try run.returnWorkflowTask(token, &change)
+            try run.workflowTask.takeBack(token, &change)
         }
     }
 }
@@ -29,7 +29,7 @@ extension ExecutionCommand.ReclaimTask: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.handOut(engine.task(token.run), requestID, &change) { run, change throws(ExecutionRejection) in
-            try run.reclaim(token, change)
+            try run.workflowTask.reclaim(token, change)
         }
     }
 }
@@ -53,7 +53,7 @@ extension ExecutionCommand.CompleteWorkflowTask: EngineCommand {
             default: continue
             }
         }
-        return run.receivers(of: messages) + (isEnd ? run.receiversOfEnd : [])
+        return run.outbox.receivers(of: messages) + (isEnd ? run.outbox.receiversOfEnd : [])
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -62,7 +62,7 @@ extension ExecutionCommand.CompleteWorkflowTask: EngineCommand {
             try engine.requireCapacity(change)
         }
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
-            try run.completeWorkflowTask(self, &change)
+            try run.workflowTask.complete(self, &change)
         }
     }
 }
@@ -73,7 +73,7 @@ extension ExecutionCommand.FailWorkflowTask: EngineCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.update(engine.task(token.run), &change) { run, change throws(ExecutionRejection) in
-            try run.failWorkflowTask(self, &change)
+            try run.workflowTask.fail(self, &change)
         }
     }
 }
@@ -83,7 +83,7 @@ extension ExecutionCommand.AnnounceQuery: EngineCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.task(run), &change) { $0.announce(self, &$1) }
+        engine.update(try engine.task(run), &change) { $0.workflowTask.announce(self, &$1) }
     }
 }
 
@@ -92,6 +92,6 @@ extension ExecutionCommand.ResetStickyQueue: EngineCommand {
     var runTarget: Target { Target(execution) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.running(execution), &change) { $0.leaveStickyQueue(&$1) }
+        engine.update(try engine.running(execution), &change) { $0.workflowTask.leaveStickyQueue(&$1) }
     }
 }

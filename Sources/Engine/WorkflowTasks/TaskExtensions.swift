@@ -1,7 +1,7 @@
 import RaftoralTemporalMessages
 
 // A worker that needs more time, as for a local activity, completes its task and asks for the next one at once.
-extension Execution {
+extension WorkflowTaskPart {
     /// For how long workers may extend a workflow task without a command or an answer to an update. Then it times out.
     static let extensionMillisecondsMax: Int64 = 1_800_000
 
@@ -10,7 +10,7 @@ extension Execution {
         _ task: PendingWorkflowTask, by request: Temporal.RespondWorkflowTaskCompletedRequest,
         _ change: borrowing Change
     ) -> Bool {
-        task.extendedMilliseconds > 0 && state.hasCorrectedChain && request.onlyAsksForTime
+        task.extendedMilliseconds > 0 && run.state.hasCorrectedChain && request.onlyAsksForTime
             && change.now - task.extendedMilliseconds > Self.extensionMillisecondsMax
     }
 
@@ -20,9 +20,9 @@ extension Execution {
         _ task: PendingWorkflowTask, by request: Temporal.RespondWorkflowTaskCompletedRequest, _ delivered: [String]
     ) {
         // A task from a queue may go to a worker that does not know them.
-        if isTaskOut { state.workflowTask?.deliveredUpdateIDs = delivered }
+        if isStarted { run.state.workflowTask?.deliveredUpdateIDs = delivered }
         guard request.onlyAsksForTime else { return }
-        state.workflowTask?.extendedMilliseconds =
+        run.state.workflowTask?.extendedMilliseconds =
             task.extendedMilliseconds > 0 ? task.extendedMilliseconds : task.startedMilliseconds
     }
 }

@@ -1,29 +1,31 @@
 import RaftoralTemporalMessages
 
 // Workflow tasks that fail or time out, and what keeps the next attempt from failing for the same reason.
-extension Execution {
+extension WorkflowTaskPart {
     /// Workflow tasks in a row that fail because of arriving events. The next task keeps signals out.
     static let spoiltTaskCountMax: Int32 = 3
 
-    /// While it is out, no signal is accepted. Senders repeat their calls, and other workflows wait.
-    var isTaskProtected: Bool { state.spoiltTaskCount >= Self.spoiltTaskCountMax && isTaskOut }
+    /// While a protected task is started, the run accepts no signal. Senders repeat their calls, and other workflows wait.
+    var isProtected: Bool { run.state.spoiltTaskCount >= Self.spoiltTaskCountMax && isStarted }
 
-    func failWorkflowTask(
+    func fail(
         _ failure: ExecutionCommand.FailWorkflowTask, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let task = try workflowTask(failure.token)
+        let task = try startedTask(failure.token)
         let cause = failure.request.cause
         let isTooLarge = [.grpcMessageTooLarge, .payloadsTooLarge, .requestTooLarge].contains(cause)
-        // Code that fails may be mended by the next attempt, or by the next worker.
+        // Code that fails may succeed in the next attempt, or on the next worker.
         let mayPass = [.unspecified, .workflowWorkerUnhandledFailure, .nonDeterministicError].contains(cause)
         let hadQueries = isTooLarge && failQueries(&change)
-        let hadUpdates = !hadQueries && (!mayPass || countFailure(of: task, change)) && abortUpdates(of: task, &change)
+        let hadUpdates =
+            !hadQueries && (!mayPass || run.updates.countFailure(of: task, change))
+            && run.updates.abort(of: task, &change)
         if cause == .grpcMessageTooLarge, change.rules.terminatesOversizedTasks, !hadQueries, !hadUpdates {
-            return terminate(.init(reason: "GrpcMessageTooLarge", identity: ExecutionMachine.identity), &change)
+            return run.terminate(.init(reason: "GrpcMessageTooLarge", identity: ExecutionMachine.identity), &change)
         }
         if change.rules.recordsTroubles, cause != .unhandledCommand {
             let build = failure.request.workerVersion?.buildID ?? failure.request.binaryChecksum
-            note(Trouble(cause, failure: failure.request.failure, buildID: build), of: task, change)
+            run.trouble.note(Trouble(cause, failure: failure.request.failure, buildID: build), of: task, change)
         }
         fail(task, cause, failure.request.failure, identity: failure.request.identity, &change)
         return .done
@@ -36,8 +38,8 @@ extension Execution {
         let name = problem.cause.refusalName ?? "FeatureDisabled"
         let reason = change.rules.recordsDetails ? "\(name): \(problem.reason)" : problem.reason
         // A worker that does the same again is left to its timeout, which grows.
-        if !abortUpdates(of: task, &change), task.attempt > 1 { throw .invalid(reason) }
-        note(Trouble(cause: problem.cause, message: problem.reason), of: task, change)
+        if !run.updates.abort(of: task, &change), task.attempt > 1 { throw .invalid(reason) }
+        run.trouble.note(Trouble(cause: problem.cause, message: problem.reason), of: task, change)
         fail(task, problem.cause, serverFailure(reason), identity: identity, &change)
         return .refused(.invalid(reason))
     }
@@ -50,8 +52,8 @@ extension Execution {
     }
 
     /// More events have come than can wait for the end of the task.
-    func takeBackWorkflowTask(_ change: inout Change) {
-        guard let task = state.workflowTask else { return }
+    func interrupt(_ change: inout Change) {
+        guard let task = run.state.workflowTask else { return }
         spoilTask(count: 1, change)
         let failure = serverFailure("too many events came while the task was out")
         fail(task, .forceCloseCommand, failure, identity: task.identity, &change)
@@ -59,7 +61,7 @@ extension Execution {
 
     private func spoilTask(count: Int32, _ change: borrowing Change) {
         guard change.rules.protectsTasks, !change.injectedBugs.neverProtectsTasks else { return }
-        state.spoiltTaskCount = min(state.spoiltTaskCount + count, Self.spoiltTaskCountMax)
+        run.state.spoiltTaskCount = min(run.state.spoiltTaskCount + count, Self.spoiltTaskCountMax)
     }
 
     private func serverFailure(_ message: String) -> [UInt8] {
@@ -80,11 +82,11 @@ extension Execution {
         }
     }
 
-    func timeOutWorkflowTask(_ change: inout Change) {
-        guard let task = state.workflowTask else { return }
+    func timeOut(_ change: inout Change) {
+        guard let task = run.state.workflowTask else { return }
         // Workers report only their first failures.
-        if countFailure(of: task, change) { _ = abortUpdates(of: task, &change) }
-        note(Trouble(isTimeout: true), of: task, change)
+        if run.updates.countFailure(of: task, change) { _ = run.updates.abort(of: task, &change) }
+        run.trouble.note(Trouble(isTimeout: true), of: task, change)
         failAndReschedule(task, &change) { ids in
             .workflowTaskTimedOutEventAttributes(
                 Temporal.WorkflowTaskTimedOutEventAttributes(
@@ -98,19 +100,48 @@ extension Execution {
         _ event: ((scheduled: Int64, started: Int64)) -> Temporal.HistoryEvent.Attributes
     ) {
         // Signals are not what spoils these attempts, and one of them may be the remedy.
-        if isTaskFailing { state.spoiltTaskCount = 0 }
-        if task.attempt == 1 { append(event(storeEvents(of: task, change)), change) }
-        state.workflowTask = nil
-        state.firstTaskMilliseconds = 0
+        if isFailing { run.state.spoiltTaskCount = 0 }
+        if task.attempt == 1 { run.append(event(storeEvents(of: task, change)), change) }
+        run.state.workflowTask = nil
+        run.state.firstTaskMilliseconds = 0
         // The worker with the cache may be the one that fails: the next attempt is for all, and counts as the first.
-        if state.sticky != nil { state.sticky = nil } else { state.nextAttempt = task.attempt + 1 }
-        if flushBufferedEvents(change) { state.nextAttempt = 1 }
-        scheduleWorkflowTask(&change, originalMilliseconds: task.originalScheduledMilliseconds)
+        if run.state.sticky != nil { run.state.sticky = nil } else { run.state.nextAttempt = task.attempt + 1 }
+        if run.flushBufferedEvents(change) { run.state.nextAttempt = 1 }
+        schedule(&change, originalMilliseconds: task.originalScheduledMilliseconds)
+    }
+
+    /// Ends the workflow task of a paused run, unless a worker has it.
+    func withhold(_ change: inout Change) {
+        guard let task = run.state.workflowTask, !task.isStarted else { return }
+        if !task.isTransient {
+            let failed = Temporal.WorkflowTaskFailedEventAttributes(
+                scheduledEventID: task.scheduledEventID, cause: .workflowPauseRequestedBeforeTaskStarted,
+                identity: ExecutionMachine.identity)
+            run.append(.workflowTaskFailedEventAttributes(failed), change)
+        }
+        (run.state.workflowTask, run.state.nextAttempt) = (nil, 1)
+        change.effects.append(.workflowTaskWithdrawn(run.id.index))
+    }
+
+    /// Ends the task of a run that is closed from outside.
+    func closeForcibly(_ change: borrowing Change) {
+        // The failure that a task repeats stays the last one of the history.
+        if change.rules.dropsRepeatedTasks, run.state.workflowTask?.attempt ?? 0 > 1 { run.state.workflowTask = nil }
+        if let task = run.state.workflowTask, task.isStarted {
+            let ids = storeEvents(of: task, change)
+            run.append(
+                .workflowTaskFailedEventAttributes(
+                    Temporal.WorkflowTaskFailedEventAttributes(
+                        scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: .forceCloseCommand,
+                        identity: task.identity)),
+                change)
+            run.state.workflowTask = nil
+        }
     }
 }
 
 extension Temporal.WorkflowTaskFailedCause {
-    /// As Temporal's server writes it before the reason: `BadStartTimerAttributes`. It is stored, so it does not come from reflection.
+    /// Temporal's server writes this name before the reason: `BadStartTimerAttributes`. It is stored, so it does not come from reflection.
     var refusalName: String? {
         switch self {
         case .unhandledCommand: "UnhandledCommand"

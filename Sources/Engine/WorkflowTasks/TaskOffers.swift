@@ -10,8 +10,8 @@ extension ExecutionMachine {
             switch effect {
             case .workflowTaskQueued(let index):
                 guard let run = cache[index], run.space === scope, let task = run.state.workflowTask,
-                    task.startedIndex == 0,
-                    let place = offers.firstIndex(where: { run.isWorkflowTask(for: $0, rules) })
+                    !task.isStarted,
+                    let place = offers.firstIndex(where: { run.workflowTask.isQueued(for: $0, rules) })
                 else { continue }
                 let offer = offers.remove(at: place)
                 let start = ExecutionCommand.StartWorkflowTask(
@@ -19,7 +19,7 @@ extension ExecutionMachine {
                     identity: offer.identity, requestID: offer.requestID, isFromStickyQueue: offer.isFromStickyQueue,
                     version: offer.version)
                 let result = try? handOut(run, offer.requestID, &change) { run, change throws(ExecutionRejection) in
-                    try run.startWorkflowTask(start, &change)
+                    try run.workflowTask.handOut(start, &change)
                 }
                 if result != nil { change.effects.removeAll { $0 == effect } }
             case .activityQueued(let index, let scheduledEventID):
@@ -27,7 +27,7 @@ extension ExecutionMachine {
                     let activity = run.activities.element(ofEvent: scheduledEventID),
                     let place = offers.firstIndex(where: {
                         $0.isForActivities && rules.isSame($0.queue, activity.attributes.taskQueue?.name ?? "")
-                            && run.takes(activity, on: WorkerVersion($0.version))
+                            && run.version.takes(activity, on: WorkerVersion($0.version))
                     })
                 else { continue }
                 let offer = offers.remove(at: place)
@@ -35,7 +35,7 @@ extension ExecutionMachine {
                     run: index, scheduledEventID: scheduledEventID, attempt: activity.attempt,
                     identity: offer.identity, requestID: offer.requestID, version: offer.version)
                 let result = try? handOut(run, offer.requestID, &change) { run, change throws(ExecutionRejection) in
-                    try run.startActivity(start, &change)
+                    try run.activities.handOut(start, &change)
                 }
                 if result != nil { change.effects.removeAll { $0 == effect } }
             default: continue
@@ -53,29 +53,23 @@ extension ExecutionMachine {
     }
 }
 
-extension Execution {
+extension WorkflowTaskPart {
     /// The poll that the task belongs to gets it under a new token.
     func reclaim(_ token: TaskToken, _ change: borrowing Change) throws(ExecutionRejection) -> ExecutionResult {
-        let (index, now, check) = (change.index, change.now, makeTokenCheck(change))
-        if var task = try? workflowTask(token) {
-            (task.startedIndex, task.startedMilliseconds, task.tokenCheck) = (index, now, check)
-            state.workflowTask = task
-            return .task(self.token(of: task))
-        }
-        let place = try activity(ActivityTarget(token: token), change.rules)
-        activities.modify(place) {
-            ($0.startedIndex, $0.startedMilliseconds, $0.tokenCheck) = (index, now, check)
-            $0.heartbeatMilliseconds = now
-        }
-        return .task(self.token(of: activities[place]))
+        guard var task = try? startedTask(token) else { return .task(try run.activities.reclaim(token, change)) }
+        (task.startedIndex, task.startedMilliseconds, task.tokenCheck) = (
+            change.index, change.now, run.makeTokenCheck(change)
+        )
+        run.state.workflowTask = task
+        return .task(run.token(of: task))
     }
 
     /// Whether the worker polls the queue in which the workflow task waits.
-    fileprivate func isWorkflowTask(for offer: TaskOffer, _ rules: Rules) -> Bool {
+    fileprivate func isQueued(for offer: TaskOffer, _ rules: Rules) -> Bool {
         if offer.isForActivities { return false }
-        if let sticky = state.sticky?.workerTaskQueue?.name {
+        if let sticky = run.state.sticky?.workerTaskQueue?.name {
             return offer.isFromStickyQueue && rules.isSame(offer.queue, sticky)
         }
-        return !offer.isFromStickyQueue && rules.isSame(offer.queue, request.taskQueue?.name ?? "")
+        return !offer.isFromStickyQueue && rules.isSame(offer.queue, run.request.taskQueue?.name ?? "")
     }
 }

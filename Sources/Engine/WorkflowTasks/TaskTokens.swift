@@ -4,7 +4,7 @@ import RaftoralTemporalMessages
 // Task tokens. Log indexes alone do not name a task: a restored cluster uses those after its backup again, and so does any other
 // cluster. So each task that is handed out gets a check, which its token repeats. Tasks from below level 7 have none.
 extension Execution {
-    /// For a task that this entry hands out.
+    /// Makes the check of a task that this entry hands out.
     func makeTokenCheck(_ change: borrowing Change) -> UInt64 {
         guard change.rules.checksTokens else { return 0 }
         var hash = StableHash(seed: change.entropy)
@@ -25,24 +25,10 @@ extension Execution {
             run: id.index, scheduledEventID: scheduledEventID, startedIndex: startedIndex,
             workflowHash: check == 0 ? 0 : workflowHash, check: check)
     }
-
-    /// The workflow task that is out under this token.
-    func workflowTask(_ token: TaskToken) throws(ExecutionRejection) -> PendingWorkflowTask {
-        guard let task = state.workflowTask, task.startedIndex > 0, token.isSame(as: self.token(of: task)) else {
-            throw .notFound("Workflow task not found.")
-        }
-        return task
-    }
-
-    /// The place of the activity that is out under this token.
-    func place(ofActivity token: TaskToken) -> Int? {
-        guard token.startedIndex > 0, let place = activities.place(ofEvent: token.scheduledEventID) else { return nil }
-        return token.isSame(as: self.token(of: activities[place])) ? place : nil
-    }
 }
 
 extension TaskToken {
-    /// Without encoding them, as `==` does.
+    /// Compares the tokens without encoding them, which `==` does.
     func isSame(as other: TaskToken) -> Bool {
         scheduledEventID == other.scheduledEventID && startedIndex == other.startedIndex && check == other.check
             && workflowHash == other.workflowHash
@@ -55,7 +41,7 @@ package struct StableHash {
 
     package init(seed: UInt64 = 0xCBF2_9CE4_8422_2325) { value = seed }
 
-    /// What a workflow is found by once there are several groups. Tokens outlive upgrades, so they have it already.
+    /// This hash finds a workflow once there are several groups. Tokens outlive upgrades, so they have it already.
     package static func workflow(_ workflowID: String, in namespace: String) -> UInt64 {
         var hash = StableHash()
         hash.add(namespace)

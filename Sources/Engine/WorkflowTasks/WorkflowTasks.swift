@@ -1,70 +1,100 @@
 import RaftoralBase
 import RaftoralTemporalMessages
 
-// A workflow task says "the history has grown, decide what is next". A run has one at most.
-extension Execution {
+extension Execution { package var workflowTask: WorkflowTaskPart { WorkflowTaskPart(run: self) } }
+
+/// A workflow task says "the history has grown, decide what is next". A run has one at most.
+/// - State: `workflowTask`, `sticky`, `nextAttempt`, `previousStartedEventID`, `spoiltTaskCount`, `queriedIndex`.
+package struct WorkflowTaskPart: RunPart {
+    package let run: Execution
+
+    package enum Phase {
+        case idle
+        /// The task waits for a worker.
+        case queued
+        /// A worker has the task. Events that arrive meanwhile are buffered until it ends.
+        case started
+    }
+
+    package var phase: Phase { run.state.workflowTask.map { $0.isStarted ? .started : .queued } ?? .idle }
+    package var isStarted: Bool { phase == .started }
+    package var pending: PendingWorkflowTask? { run.state.workflowTask }
+    package var sticky: Temporal.StickyExecutionAttributes? { run.state.sticky }
+    /// The event that started the last completed task; 0 before the first one.
+    package var previousStartedEventID: Int64 { run.state.previousStartedEventID }
+    var nextAttempt: Int32 { run.state.nextAttempt }
+    var deadline: Int64? { pending.flatMap { $0.isStarted ? deadline(of: $0) : nil } }
+    var neededEventIDs: [Int64] { run.isRunning ? [min(previousStartedEventID + 1, run.history.count)] : [] }
+
+    func didClose(_: borrowing Change) { run.state.workflowTask = nil }
+
+    /// New events take the ids that a transient task would have had. So that task ends, and the next one is a first attempt.
+    func dropIfTransient() -> Bool {
+        guard pending?.isTransient == true else { return false }
+        (run.state.workflowTask, run.state.nextAttempt) = (nil, 1)
+        return true
+    }
+
+    func advance(_ change: inout Change) { timeOut(&change) }
+
     /// Milliseconds for a workflow task, unless the start asks for another timeout.
     static let workflowTaskTimeoutDefault: Int64 = 10_000
     /// Milliseconds for a workflow task. A longer timeout is shortened.
     static let workflowTaskTimeoutMax: Int64 = 120_000
 
-    public var workflowTaskTimeout: Int64 {
+    package var timeout: Int64 {
         let runTimeout = shorter(
-            request.workflowRunTimeout.milliseconds, request.workflowExecutionTimeout.milliseconds)
-        return Self.workflowTaskTimeout(request.workflowTaskTimeout.milliseconds, runTimeout: runTimeout)
+            run.request.workflowRunTimeout.milliseconds, run.request.workflowExecutionTimeout.milliseconds)
+        return Self.boundedTaskTimeout(run.request.workflowTaskTimeout.milliseconds, runTimeout: runTimeout)
     }
 
-    static func workflowTaskTimeout(_ asked: Int64, runTimeout: Int64) -> Int64 {
+    static func boundedTaskTimeout(_ asked: Int64, runTimeout: Int64) -> Int64 {
         shorter(asked == 0 ? workflowTaskTimeoutDefault : min(asked, workflowTaskTimeoutMax), runTimeout)
     }
 
     /// A worker that keeps failing has more and more time: it reports only its first failure, and lets the others time out.
-    func deadline(of task: PendingWorkflowTask) -> Int64 {
+    private func deadline(of task: PendingWorkflowTask) -> Int64 {
         var extra: Int64 = 0
         if task.attempt >= 4 { extra = min(5_000 << Int64(min(task.attempt - 4, 10)), 600_000) }
-        return task.startedMilliseconds + workflowTaskTimeout + extra
+        return task.startedMilliseconds + timeout + extra
     }
 
     /// Queries and updates are refused instead of waiting for a worker whose code fails again and again.
-    public var isTaskFailing: Bool { state.workflowTask.map { $0.attempt >= 3 } ?? false }
+    package var isFailing: Bool { run.state.workflowTask.map { $0.attempt >= 3 } ?? false }
 
     // MARK: - Scheduling
 
-    /// Has a worker look at the history, unless one is about to.
+    /// Queues a task, unless the run has one or may not get one yet.
     /// - Parameter isSpeculative: nothing of it stays in the history when it leads to nothing.
-    func scheduleWorkflowTask(
+    func schedule(
         _ change: inout Change, originalMilliseconds: Int64? = nil, isSpeculative: Bool = false
     ) {
-        guard isRunning, state.workflowTask == nil, !isPaused else { return }
+        guard run.isRunning, run.state.workflowTask == nil, !run.isPaused else { return }
         // An update gets a task before the run's time has come. The delay continues if the worker rejects it.
-        let isEarly = change.now < state.firstTaskMilliseconds
-        if isEarly, !change.rules.discardsTasksSafely || !hasWaitingUpdates { return }
-        if state.firstTaskMilliseconds > 0, !takeSlot(isEarly: isEarly, change) { return }
-        if isFunction { return beginFunction() }
-        if !isEarly { state.firstTaskMilliseconds = 0 }
+        let isEarly = change.now < run.state.firstTaskMilliseconds
+        if isEarly, !change.rules.discardsTasksSafely || !run.updates.areWaiting { return }
+        if run.state.firstTaskMilliseconds > 0, !run.slot.take(isEarly: isEarly, change) { return }
+        if run.isFunction { return run.swift.begin() }
+        if !isEarly { run.state.firstTaskMilliseconds = 0 }
         let isSpeculative = isSpeculative || isEarly
-        let attempt = max(1, state.nextAttempt)
+        let attempt = max(1, run.state.nextAttempt)
         let queue =
-            state.sticky?.workerTaskQueue ?? Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal)
+            run.state.sticky?.workerTaskQueue
+            ?? Temporal.TaskQueue(name: run.request.taskQueue?.name ?? "", kind: .normal)
         var task = PendingWorkflowTask(
-            scheduledEventID: history.nextEventID, isTransient: attempt > 1 || isSpeculative, attempt: attempt,
+            scheduledEventID: run.history.nextEventID, isTransient: attempt > 1 || isSpeculative, attempt: attempt,
             scheduledMilliseconds: change.now, originalScheduledMilliseconds: originalMilliseconds ?? change.now,
             taskQueue: queue, isSpeculative: isSpeculative)
         if !task.isTransient {
-            task.scheduledEventID = append(.workflowTaskScheduledEventAttributes(scheduled(task)), change)
+            task.scheduledEventID = run.append(.workflowTaskScheduledEventAttributes(scheduled(task)), change)
         }
-        state.workflowTask = task
-        change.effects.append(.workflowTaskQueued(id.index))
-    }
-
-    /// The next workflow task does not wait for the rest of a start delay, or for the time of a retry or cron run.
-    func endBackoff(_ change: borrowing Change) {
-        state.firstTaskMilliseconds = min(state.firstTaskMilliseconds, change.now)
+        run.state.workflowTask = task
+        change.effects.append(.workflowTaskQueued(run.id.index))
     }
 
     private func scheduled(_ task: PendingWorkflowTask) -> Temporal.WorkflowTaskScheduledEventAttributes {
         Temporal.WorkflowTaskScheduledEventAttributes(
-            taskQueue: task.taskQueue, startToCloseTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
+            taskQueue: task.taskQueue, startToCloseTimeout: Temporal.Duration(milliseconds: timeout),
             attempt: task.attempt)
     }
 
@@ -74,7 +104,7 @@ extension Execution {
         Temporal.WorkflowTaskStartedEventAttributes(
             scheduledEventID: scheduled, identity: task.identity, requestID: task.requestID,
             suggestContinueAsNew: task.suggestsContinueAsNew, historySizeBytes: task.historyByteCount,
-            targetWorkerDeploymentVersionChanged: state.versioning?.isTargetChanged ?? false,
+            targetWorkerDeploymentVersionChanged: run.version.current?.isTargetChanged ?? false,
             suggestContinueAsNewReasons: task.reasonsToContinue)
     }
 
@@ -82,25 +112,25 @@ extension Execution {
     func storeEvents(of task: PendingWorkflowTask, _ change: borrowing Change) -> (scheduled: Int64, started: Int64) {
         var scheduledID = task.scheduledEventID
         for var event in unstoredEvents(of: task) {
-            event.taskID = Int64(taskID(change).rawValue)
-            history.append(event)
+            event.taskID = Int64(run.taskID(change).rawValue)
+            run.history.append(event)
             if case .workflowTaskScheduledEventAttributes = event.attributes { scheduledID = event.eventID }
         }
-        return (scheduledID, history.count)
+        return (scheduledID, run.history.count)
     }
 
-    /// The events of a pending task that have ids, and no place in the history yet. Readers see them all the same.
+    /// The events of a pending task that have ids, but are not in the history yet. Readers see them all the same.
     func unstoredEvents(of task: PendingWorkflowTask) -> [Temporal.HistoryEvent] {
         var events: [Temporal.HistoryEvent] = []
         func add(_ attributes: Temporal.HistoryEvent.Attributes, _ milliseconds: Int64) {
             events.append(
                 Temporal.HistoryEvent(
-                    eventID: history.nextEventID + Int64(events.count),
+                    eventID: run.history.nextEventID + Int64(events.count),
                     eventTime: Temporal.Timestamp(milliseconds: milliseconds), eventType: attributes.eventType,
                     attributes: attributes))
         }
         if task.isTransient { add(.workflowTaskScheduledEventAttributes(scheduled(task)), task.scheduledMilliseconds) }
-        if task.startedIndex > 0 {
+        if task.isStarted {
             add(
                 .workflowTaskStartedEventAttributes(started(task, scheduled: task.scheduledEventID)),
                 task.startedMilliseconds)
@@ -112,41 +142,41 @@ extension Execution {
 
     /// Any worker may take the next task, also one that waits already.
     func leaveStickyQueue(_ change: inout Change) -> ExecutionResult {
-        if state.sticky != nil, state.workflowTask?.startedIndex == 0 {
-            change.effects.append(.workflowTaskQueued(id.index))
+        if run.state.sticky != nil, run.state.workflowTask?.isStarted == false {
+            change.effects.append(.workflowTaskQueued(run.id.index))
         }
-        state.sticky = nil
+        run.state.sticky = nil
         return .done
     }
 
-    func startWorkflowTask(
+    func handOut(
         _ start: ExecutionCommand.StartWorkflowTask, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        guard let task = state.workflowTask, task.startedIndex == 0, task.scheduledEventID == start.scheduledEventID,
-            task.attempt == start.attempt, WorkerVersion(start.version) == workflowVersion
+        guard let task = run.state.workflowTask, !task.isStarted, task.scheduledEventID == start.scheduledEventID,
+            task.attempt == start.attempt, WorkerVersion(start.version) == run.version.ofNextTask
         else { throw .notFound("the workflow task is gone") }
-        // Who has the run not in its cache gets the whole history, and is asked again as one of many.
-        if !start.isFromStickyQueue { state.sticky = nil }
+        // A worker without the run in its cache gets the whole history, and the sticky queue is dropped.
+        if !start.isFromStickyQueue { run.state.sticky = nil }
         return .task(handOut(identity: start.identity, requestID: start.requestID, change))
     }
 
     private func handOut(identity: String, requestID: String, _ change: borrowing Change) -> TaskToken {
-        guard var task = state.workflowTask else { invariantBroken("a task was found") }
+        guard var task = pending, !task.isStarted else { invariantBroken("only a task that waits goes to a worker") }
         task.startedIndex = change.index
         task.startedMilliseconds = change.now
-        task.tokenCheck = makeTokenCheck(change)
+        task.tokenCheck = run.makeTokenCheck(change)
         task.identity = identity
         task.requestID = requestID
-        task.historyByteCount = Int64(history.byteCount)
+        task.historyByteCount = Int64(run.history.byteCount)
         task.suggestsContinueAsNew =
-            history.count >= Self.suggestedEventCountMax || history.byteCount >= Self.suggestedByteCountMax
-        if task.suggestsContinueAsNew || !state.updates.isEmpty, change.rules.fillsAllFields {
+            run.history.count >= Self.suggestedEventCountMax || run.history.byteCount >= Self.suggestedByteCountMax
+        if task.suggestsContinueAsNew || !run.updates.all.isEmpty, change.rules.fillsAllFields {
             task.reasonsToContinue = reasonsToContinue
             task.suggestsContinueAsNew = !task.reasonsToContinue.isEmpty
         }
-        state.workflowTask = task
-        didHandOut(to: workflowVersion)
-        return token(of: task)
+        run.state.workflowTask = task
+        run.version.didHandOut(to: run.version.ofNextTask)
+        return run.token(of: task)
     }
 
     /// Events of a history from which workers get the suggestion to continue as new.
@@ -158,94 +188,91 @@ extension Execution {
 
     private var reasonsToContinue: [Temporal.SuggestContinueAsNewReason] {
         var reasons: [Temporal.SuggestContinueAsNewReason] = []
-        if history.byteCount >= Self.suggestedByteCountMax { reasons.append(.historySizeTooLarge) }
-        if history.count >= Self.suggestedEventCountMax { reasons.append(.tooManyHistoryEvents) }
-        if state.updates.count >= Self.suggestedUpdateCountMax { reasons.append(.tooManyUpdates) }
+        if run.history.byteCount >= Self.suggestedByteCountMax { reasons.append(.historySizeTooLarge) }
+        if run.history.count >= Self.suggestedEventCountMax { reasons.append(.tooManyHistoryEvents) }
+        if run.updates.all.count >= Self.suggestedUpdateCountMax { reasons.append(.tooManyUpdates) }
         return reasons
     }
 
     /// The worker was gone before the task came to it. Another one gets it, with what has happened meanwhile.
-    func returnWorkflowTask(
+    func takeBack(
         _ token: TaskToken, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        var task = try workflowTask(token)
+        var task = try startedTask(token)
         (task.startedIndex, task.deliveredUpdateIDs) = (0, [])
-        state.workflowTask = task
-        if !state.bufferedEvents.isEmpty {
-            if task.isTransient {
-                state.workflowTask = nil
-                state.nextAttempt = 1
-            }
-            _ = flushBufferedEvents(change)
-            scheduleWorkflowTask(&change, originalMilliseconds: task.originalScheduledMilliseconds)
+        run.state.workflowTask = task
+        if !run.state.bufferedEvents.isEmpty {
+            _ = dropIfTransient()
+            _ = run.flushBufferedEvents(change)
+            schedule(&change, originalMilliseconds: task.originalScheduledMilliseconds)
         }
-        if isPaused { withholdWorkflowTask(&change) }
-        if state.workflowTask != nil { change.effects.append(.workflowTaskQueued(id.index)) }
+        if run.isPaused { withhold(&change) }
+        if run.state.workflowTask != nil { change.effects.append(.workflowTaskQueued(run.id.index)) }
         return .done
     }
 
     // MARK: - Completion
 
-    func completeWorkflowTask(
+    func complete(
         _ completion: ExecutionCommand.CompleteWorkflowTask, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let task = try workflowTask(completion.token)
+        let task = try startedTask(completion.token)
         let request = completion.request
         if isOverextended(task, by: request, change) {
-            timeOutWorkflowTask(&change)
+            timeOut(&change)
             return .refused(.notFound("workflow task heartbeat timeout"))
         }
         let problem =
-            problem(in: request.commands, change) ?? problem(
-                in: request.checkedMessages(change.rules), request.commands, change.rules)
-            ?? problem(in: completion.functions)
+            run.commands.problem(in: request.commands, change)
+            ?? run.updates.problem(in: request.checkedMessages(change.rules), request.commands, change.rules)
+            ?? run.children.problem(in: completion.functions)
         if let problem { return try refuse(task, problem, identity: request.identity, &change) }
-        restoreTimers(cancelledBy: request.commands, change)
-        if request.commands.last?.isClosing == true, !state.bufferedEvents.isEmpty,
+        run.timers.restore(cancelledBy: request.commands, change)
+        if request.commands.last?.isClosing == true, !run.state.bufferedEvents.isEmpty,
             !change.injectedBugs.closesOverUnseenEvents
         {
             return refuseEnd(task, identity: request.identity, &change)
         }
-        state.spoiltTaskCount = 0
-        state.trouble = nil
+        run.state.spoiltTaskCount = 0
+        run.trouble.clear()
         if change.rules.carriesQueries { report(request.queryResults, of: task, &change) }
-        let delivered = updates(with: task).map(\.updateID)
+        let delivered = run.updates.delivered(with: task).map(\.updateID)
         if mayDiscard(task, request, change.rules) { return discard(request, delivered, &change) }
         let ids = storeEvents(of: task, change)
         var completed = Temporal.WorkflowTaskCompletedEventAttributes(
             scheduledEventID: ids.scheduled, startedEventID: ids.started, identity: request.identity,
             binaryChecksum: request.binaryChecksum, workerVersion: request.build,
             sdkMetadata: request.sdkMetadata, meteringMetadata: request.meteringMetadata)
-        recordVersion(of: request, in: &completed, &change)
-        let completedID = append(.workflowTaskCompletedEventAttributes(completed), change)
-        if change.rules.recordsDetails { addResetPoint(request, completedID, change) }
-        state.previousStartedEventID = ids.started
-        state.workflowTask = nil
-        state.firstTaskMilliseconds = 0
-        state.nextAttempt = 1
-        state.sticky = request.stickyQueue
+        run.version.recordVersion(of: request, in: &completed, &change)
+        let completedID = run.append(.workflowTaskCompletedEventAttributes(completed), change)
+        if change.rules.recordsDetails { run.reset.addPoint(request, completedID, change) }
+        run.state.previousStartedEventID = ids.started
+        run.state.workflowTask = nil
+        run.state.firstTaskMilliseconds = 0
+        run.state.nextAttempt = 1
+        run.state.sticky = request.stickyQueue
         var outcome = CommandOutcome()
         let messages = request.messagesByID
-        for command in request.commands where isRunning {
+        for command in request.commands where run.isRunning {
             if let message = command.messageID.flatMap({ messages[$0] }) {
-                apply(message, &change)
+                run.updates.apply(message, &change)
             } else {
-                apply(command, completedID, &outcome, &change)
+                run.commands.apply(command, completedID, &outcome, &change)
             }
         }
-        if outcome.changesRequest { didChangeRequest() }
-        nameFunctions(completion.functions)
-        for message in request.messagesWithoutCommand { apply(message, &change) }
+        if outcome.changesRequest { run.didChangeRequest() }
+        run.outbox.nameFunctions(completion.functions)
+        for message in request.messagesWithoutCommand { run.updates.apply(message, &change) }
         let isExtended = request.forceCreateNewWorkflowTask && change.rules.extendsTasks
         // An update that the worker ignores would end the backoff of one retry or cron run after the other.
-        if isRunning ? !isExtended : successor.map({ $0.initiator != .workflow }) == true {
-            reject(unanswered: delivered, &change)
+        if run.isRunning ? !isExtended : run.successor.map({ $0.initiator != .workflow }) == true {
+            run.updates.reject(unanswered: delivered, &change)
         }
-        guard isRunning else { return .completed(next: nil, activities: []) }
-        let hasNews = flushBufferedEvents(change)
-        if hasNews || request.forceCreateNewWorkflowTask { scheduleWorkflowTask(&change) }
-        if hasWaitingUpdates { scheduleWorkflowTask(&change, isSpeculative: true) }
-        let activities = startEagerly(outcome.eagerActivities, identity: request.identity, &change)
+        guard run.isRunning else { return .completed(next: nil, activities: []) }
+        let hasNews = run.flushBufferedEvents(change)
+        if hasNews || request.forceCreateNewWorkflowTask { schedule(&change) }
+        if run.updates.areWaiting { schedule(&change, isSpeculative: true) }
+        let activities = run.activities.startEagerly(outcome.eagerActivities, identity: request.identity, &change)
         let next = startNext(for: request, &change)
         if isExtended { didExtend(task, by: request, delivered) }
         return .completed(next: next, activities: activities)
@@ -255,94 +282,61 @@ extension Execution {
     private func mayDiscard(
         _ task: PendingWorkflowTask, _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ rules: Rules
     ) -> Bool {
-        guard task.isSpeculative, request.isOnlyRejection, state.bufferedEvents.isEmpty, !isMoving else { return false }
+        guard task.isSpeculative, request.isOnlyRejection, run.state.bufferedEvents.isEmpty, !run.version.isMoving
+        else { return false }
         let eventCountMax: Int64 = request.capabilities?.discardSpeculativeWorkflowTaskWithEvents == true ? 10 : 0
-        return !rules.discardsTasksSafely || history.count - (state.previousStartedEventID + 1) <= eventCountMax
+        return !rules.discardsTasksSafely || run.history.count - (run.state.previousStartedEventID + 1) <= eventCountMax
     }
 
     /// The worker rejects all that the task was made for: it forgets the task, as the history does.
     private func discard(
         _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ delivered: [String], _ change: inout Change
     ) -> ExecutionResult {
-        state.workflowTask = nil
+        run.state.workflowTask = nil
         // No worker has a run in its cache whose first task is still to come.
-        let isFirst = state.previousStartedEventID == 0
-        state.sticky = isFirst ? nil : request.stickyQueue
-        for message in request.messages { apply(message, &change) }
-        reject(unanswered: delivered, &change)
-        if hasWaitingUpdates { scheduleWorkflowTask(&change, isSpeculative: true) }
+        let isFirst = run.state.previousStartedEventID == 0
+        run.state.sticky = isFirst ? nil : request.stickyQueue
+        for message in request.messages { run.updates.apply(message, &change) }
+        run.updates.reject(unanswered: delivered, &change)
+        if run.updates.areWaiting { schedule(&change, isSpeculative: true) }
         // The delay may have ended meanwhile.
-        if isFirst { scheduleWorkflowTask(&change) }
+        if isFirst { schedule(&change) }
         return .completed(
             next: isFirst ? nil : startNext(for: request, &change), activities: [],
-            resetEventID: state.previousStartedEventID)
+            resetEventID: run.state.previousStartedEventID)
     }
 
-    /// Operators reset to the first task that a bad build has completed.
-    private func addResetPoint(
-        _ request: Temporal.RespondWorkflowTaskCompletedRequest, _ completedID: Int64, _ change: borrowing Change
-    ) {
-        state.buildPlace = 0
-        let build = taskVersion.isUnversioned ? request.build?.buildID ?? "" : taskVersion.build
-        guard !build.isEmpty, Validation.name(build, "BuildId") == nil else { return }
-        if let place = state.resetPoints.firstIndex(where: { $0.buildID == build }) {
-            state.buildPlace = Int32(place + 1)
-            return
-        }
-        if state.resetPoints.count == Self.resetPointCountMax { state.resetPoints.removeFirst() }
-        state.resetPoints.append(
-            Temporal.ResetPointInfo(
-                runID: state.runID,
-                firstWorkflowTaskCompletedID: completedID, createTime: Temporal.Timestamp(milliseconds: change.now),
-                resettable: true, buildID: build))
-        state.buildPlace = Int32(state.resetPoints.count)
-    }
-
-    /// Reset points that a run keeps. The oldest is dropped first.
-    private static var resetPointCountMax: Int { 20 }
-
-    /// Whoever starts the run works on it at once.
-    func startFirstTask(identity: String, _ change: inout Change) -> TaskToken? {
-        guard state.workflowTask != nil else { return nil }
-        change.effects.removeAll { $0 == .workflowTaskQueued(id.index) }
+    /// Hands the first task to the client that starts the run.
+    func startEagerly(identity: String, _ change: inout Change) -> TaskToken? {
+        guard run.state.workflowTask != nil else { return nil }
+        change.effects.removeAll { $0 == .workflowTaskQueued(run.id.index) }
         return handOut(identity: identity, requestID: "\(change.index)", change)
-    }
-
-    /// A timer that fired while the worker cancelled it has not fired.
-    private func restoreTimers(cancelledBy commands: [Temporal.Command], _ change: borrowing Change) {
-        guard state.bufferedEvents.contains(where: { $0.attributes?.firedTimerID != nil }) else { return }
-        let cancelled = commands.compactMap(\.cancelledTimerID)
-        var kept: [Temporal.HistoryEvent] = []
-        for event in state.bufferedEvents {
-            guard case .timerFiredEventAttributes(let fired) = event.attributes,
-                cancelled.contains(where: { [rules = change.rules] in rules.isSame($0, fired.timerID) })
-            else {
-                kept.append(event)
-                continue
-            }
-            timers.append(
-                PendingTimer(timerID: fired.timerID, startedEventID: fired.startedEventID, fireMilliseconds: change.now)
-            )
-        }
-        state.bufferedEvents = kept
     }
 
     /// The worker has the run at hand, and gets the next task with the answer.
     private func startNext(
         for request: Temporal.RespondWorkflowTaskCompletedRequest, _ change: inout Change
     ) -> TaskToken? {
-        guard request.returnNewWorkflowTask, state.sticky != nil || change.rules.fillsAnswers,
-            state.workflowTask != nil,
-            taskVersion == workflowVersion
+        guard request.returnNewWorkflowTask, run.state.sticky != nil || change.rules.fillsAnswers,
+            run.state.workflowTask != nil,
+            run.version.ofLastTask == run.version.ofNextTask
         else { return nil }
-        change.effects.removeAll { $0 == .workflowTaskQueued(id.index) }
+        change.effects.removeAll { $0 == .workflowTaskQueued(run.id.index) }
         return handOut(identity: request.identity, requestID: "\(change.index)", change)
+    }
+
+    /// The workflow task that is out under this token.
+    func startedTask(_ token: TaskToken) throws(ExecutionRejection) -> PendingWorkflowTask {
+        guard let task = run.state.workflowTask, task.isStarted, token.isSame(as: run.token(of: task)) else {
+            throw .notFound("Workflow task not found.")
+        }
+        return task
     }
 }
 
 extension Temporal.RespondWorkflowTaskCompletedRequest {
     /// Workers name their build in one of two fields; workflows that ask for it look into the event's newer one.
-    fileprivate var build: Temporal.WorkerVersionStamp? {
+    var build: Temporal.WorkerVersionStamp? {
         workerVersionStamp ?? (binaryChecksum.isEmpty ? nil : Temporal.WorkerVersionStamp(buildID: binaryChecksum))
     }
 
@@ -355,7 +349,7 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
             && messages.allSatisfy { UpdateAnswer($0)?.isRejection ?? false }
     }
 
-    /// Of several with one id the first.
+    /// Among messages with the same id, the first one wins.
     fileprivate var messagesByID: [String: Temporal.Message] {
         messages.isEmpty ? [:] : Dictionary(messages.map { ($0.id, $0) }) { first, _ in first }
     }
@@ -371,5 +365,15 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
         guard !messages.isEmpty else { return [] }
         let named = Set(commands.compactMap(\.messageID))
         return messages.filter { !named.contains($0.id) }
+    }
+}
+
+extension PendingWorkflowTask {
+    package var isStarted: Bool { startedIndex > 0 }
+}
+
+extension ExecutionState {
+    mutating func replayWorkflowTask(_ end: Temporal.WorkflowTaskCompletedEventAttributes) {
+        previousStartedEventID = end.startedEventID
     }
 }

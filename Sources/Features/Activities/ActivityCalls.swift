@@ -54,7 +54,7 @@ package struct ActivityCalls: FeatureCalls {
         let name = StandaloneName(.activity, id: request.activityID, runID: request.runID, in: request.namespaceName)
         workflows.awaitEnd(of: name, for: call) {
             Temporal.PollActivityExecutionResponse(
-                runID: $0.state.runID, outcome: $0.activityOutcome,
+                runID: $0.state.runID, outcome: $0.asActivity.outcome,
                 propagatedNexusSerializationContext: $0.standaloneActivity.nexusContext)
         }
     }

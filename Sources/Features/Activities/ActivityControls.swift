@@ -116,7 +116,7 @@ struct ActivityControls: NamespaceService {
         response: ((ExecutionResult) -> (any WireMessage)?)? = nil
     ) {
         workflows.read(execution, in: namespace, for: call) { run in
-            let ids = run.activities.map(\.attributes).filter(isMeant).map(\.activityID)
+            let ids = run.activities.open.map(\.attributes).filter(isMeant).map(\.activityID)
             guard let last = ids.last else { return call.fail(.notFound, "the workflow has no such open activity") }
             // The log keeps their order: when the last one is done, all are.
             for id in ids.dropLast() { dispatcher.propose(command(run.execution, id), in: namespace) { _ in } }

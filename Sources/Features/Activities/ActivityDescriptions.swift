@@ -42,15 +42,15 @@ extension Execution {
         var info = activityInfo(activity)
         (info.header, info.userMetadata) = (scheduled.header, first.userMetadata)
         info.links = first.links + standaloneActivity.attachedLinks.filter { !first.links.contains($0) }
-        let outcome = asked.includeOutcome || asked.includeLastFailure ? activityOutcome : nil
+        let outcome = asked.includeOutcome || asked.includeLastFailure ? asActivity.outcome : nil
         if asked.includeHeartbeatDetails { info.heartbeatDetails = activity.heartbeatDetails }
         if asked.includeLastFailure {
             info.lastFailure = activity.lastFailure
-            let hasAttemptFailed = state.status == .failed || state.status == .timedOut && activity.startedIndex > 0
+            let hasAttemptFailed = state.status == .failed || state.status == .timedOut && activity.isStarted
             if hasAttemptFailed, case .failure(let failure) = outcome?.value { info.lastFailure = failure }
         }
         response.info = info
-        response.callbacks = state.callbacks.map { callback in
+        response.callbacks = callbacks.all.map { callback in
             let info = callback.info
             return .init(
                 trigger: .init(variant: .activityClosed(.init())),

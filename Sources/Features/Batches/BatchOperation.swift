@@ -106,7 +106,7 @@ extension BatchOperation {
         let (runID, chain) = target == .run ? (run.state.runID, "") : ("", run.state.firstRunID)
         var step = ExecutionCommand.BatchStep(firstRunID: chain, newestRunID: target == .newest ? run.state.runID : "")
         func activities(_ type: String?, _ command: (String) -> ExecutionCommand) -> [ExecutionCommand] {
-            run.activities.filter { type?.isExactly($0.attributes.activityType?.name ?? "") ?? true }.map {
+            run.activities.open.filter { type?.isExactly($0.attributes.activityType?.name ?? "") ?? true }.map {
                 command($0.id)
             }
         }
@@ -206,7 +206,7 @@ extension Temporal.BatchOperationReset {
         switch target {
         case .workflowTaskID(let id): eventID = id
         case .buildID(let build):
-            let point = run.state.resetPoints.first { $0.buildID.isExactly(build) }
+            let point = run.reset.points.first { $0.buildID.isExactly(build) }
             guard let point, options?.currentRunOnly != true || point.runID == execution.runID else { return nil }
             (execution.runID, eventID) = (point.runID, point.firstWorkflowTaskCompletedID)
         case .firstWorkflowTask, .lastWorkflowTask:
@@ -222,7 +222,7 @@ extension Temporal.BatchOperationReset {
                 }
                 eventID = scheduled.map { $0 + 1 }
                 // Nothing has happened since the first task was scheduled.
-                if scheduled == history.count, run.state.workflowTask?.startedIndex ?? 0 == 0 { return nil }
+                if scheduled == history.count, run.workflowTask.phase != .started { return nil }
             }
         case nil: return nil
         }

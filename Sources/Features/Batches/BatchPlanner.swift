@@ -72,7 +72,7 @@ struct BatchPlanner {
             ]
         }
         if let milliseconds, last.id != run.id, last.isRunning, !last.isFunction,
-            last.state.previousStartedEventID == 0,
+            last.workflowTask.previousStartedEventID == 0,
             abs(last.state.executionMilliseconds - milliseconds) < Self.firstTaskMilliseconds
         {
             return []

@@ -61,7 +61,7 @@ struct DeadlockSearch {
                 [.integer(Int64(group.section)), .integer(group.id), .integer(Int64(leftCount))]
             ) { LogIndex($0.number(0)) }
             for index in indexes {
-                guard let run = try read(index), let slot = run.slots.first(where: \.isOfRuns)?.slot,
+                guard let run = try read(index), let slot = run.slot.counted.first(where: \.isOfRuns)?.slot,
                     let awaited = try slots(awaitedBy: run, depth: 0)
                 else { continue }
                 holders.append(Holder(run: index, slot: slot, awaited: awaited))
@@ -78,12 +78,12 @@ struct DeadlockSearch {
 
     /// Nil: the run or a descendant can continue without a slot.
     private mutating func slots(awaitedBy run: Execution, depth: Int) throws(StorageError) -> [Slot]? {
-        if run.waitsForLimit { return run.state.slot.map { [$0] } }
+        if run.waitsForLimit { return run.slot.own.map { [$0] } }
         guard depth < Self.deadlockDepthMax, run.timers.isEmpty, run.wait(awaitedMessage: nil)?.kind == .child else {
             return nil
         }
         var all: [Slot] = []
-        for pending in run.state.children {
+        for pending in run.children.open {
             let name = RunName.newest(run.state.namespace, UTF8Key(pending.execution.workflowID))
             guard let child = try read(try survey.reader.index(of: name)),
                 let awaited = try slots(awaitedBy: child, depth: depth + 1)

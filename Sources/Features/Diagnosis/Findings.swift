@@ -69,8 +69,8 @@ extension WaitSurvey {
         (problem.workflowID, problem.runID) = (run.request.workflowID, run.state.runID)
         (problem.query, problem.isOfActivities) = (try query(of: finding.runs.map(\.run)), run.kind == .activity)
         problem.sinceMilliseconds = run.state.closedMilliseconds
-        guard problem.reason == .callbackLost, run.state.callbacks.indices.contains(first.place) else { return problem }
-        let attempts = run.state.callbacks[first.place].attempts
+        guard problem.reason == .callbackLost, run.callbacks.all.indices.contains(first.place) else { return problem }
+        let attempts = run.callbacks.all[first.place].attempts
         problem.failureMessage = ((try? Temporal.Failure(decoding: attempts.lastFailure))?.message ?? "").shortened(
             to: 200)
         problem.summary += ": \"\(problem.failureMessage.prefix { !$0.isNewline })\""

@@ -19,7 +19,7 @@ extension WaitSurvey {
                 run.state.namespace == namespace, var wait = try wait(of: run, reasons)
             else { continue }
             wait.runID = id
-            if !run.state.children.isEmpty, let child = try stuckChild(of: run, reasons) {
+            if !run.children.open.isEmpty, let child = try stuckChild(of: run, reasons) {
                 wait.stuckChildren = [child]
             }
             waits.append(wait)

@@ -90,7 +90,7 @@ struct WaitSurvey {
                 let run = try run(oldest.run)
             else { continue }
             run.workflowHash = StableHash.workflow(run.request.workflowID, in: pollers.names[queue.namespace] ?? "")
-            guard let goal = pollers.destination(of: run.route, in: queue), !goal.isPolled else { continue }
+            guard let goal = pollers.destination(of: run.version.route, in: queue), !goal.isPolled else { continue }
             if queue.isForActivities, isBusy(queue, for: run, cause: entry.group.cause) { continue }
             unpolledVersions[entry.group.id] = goal.version
             if pollers.nowMilliseconds &- oldest.sinceMilliseconds >= Self.unpolledMillisecondsMax {
@@ -143,7 +143,9 @@ struct WaitSurvey {
 
 extension Execution {
     fileprivate func hasStartedActivity(in queue: QueueName) -> Bool {
-        activities.contains { $0.startedIndex > 0 && $0.attributes.taskQueue?.name.isExactly(queue.name.text) == true }
+        activities.open.contains {
+            $0.startedIndex > 0 && $0.attributes.taskQueue?.name.isExactly(queue.name.text) == true
+        }
     }
 }
 

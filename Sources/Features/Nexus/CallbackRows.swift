@@ -34,7 +34,7 @@ extension PendingCallback {
 
 extension Execution {
     var callbackRows: [NexusRow] {
-        openCallbacks.compactMap { index in
+        callbacks.openIndexes.compactMap { index in
             state.callbacks[index].dueAttempt.map {
                 NexusRow(
                     lane: .init(namespace: state.namespace, endpoint: UTF8Key(state.callbacks[index].origin)),
@@ -48,16 +48,17 @@ extension Execution {
     /// Returns nil unless an attempt is due.
     func task(ofCallback number: Int32) -> (DueAttempt, NexusTask)? {
         let index = Int(number) - 1
-        guard openCallbacks.contains(index), let due = state.callbacks[index].dueAttempt else { return nil }
+        guard callbacks.openIndexes.contains(index), let due = state.callbacks[index].dueAttempt else { return nil }
         var task = NexusTask(request: .init(), timeoutMilliseconds: NexusTask.attemptMillisecondsMax)
         task.callback = CallbackTask(
-            callback: state.callbacks[index], outcome: outcome(for: state.callbacks[index]), namespace: namespace,
+            callback: state.callbacks[index], outcome: callbacks.outcome(for: state.callbacks[index]),
+            namespace: namespace,
             workflowID: request.workflowID, closedMilliseconds: state.closedMilliseconds)
         return (due, task)
     }
 
     var failingCallbackRows: [TaskRow] {
-        openCallbacks.filter { state.callbacks[$0].attempts.endedCount >= 2 }.map { index in
+        callbacks.openIndexes.filter { state.callbacks[$0].attempts.endedCount >= 2 }.map { index in
             let callback = state.callbacks[index]
             let since = isRunning ? callback.registeredMilliseconds : state.closedMilliseconds
             let position = TaskPosition(dueMilliseconds: since, run: id.index, scheduledEventID: Int64(index))

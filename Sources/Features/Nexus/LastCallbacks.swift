@@ -119,7 +119,7 @@ final class LastCallbacks {
         ) { row in
             guard let state = try? ExecutionState(stored: row.bytes(0)) else { return }
             count += state.callbacks.count { $0.dueAttempt?.number == 1 }
-            for message in state.outbox { if case .completion = message.content { hasCallers = true } }
+            for message in state.undeliveredMessages { if case .completion = message.content { hasCallers = true } }
         }
         return (count, hasCallers)
     }

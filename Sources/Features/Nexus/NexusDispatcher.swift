@@ -255,7 +255,7 @@ final class NexusDispatcher: EffectJob {
             return body(task)
         }
         let operation = run?.state.operations.first { $0.scheduledEventID == open.position.scheduledEventID }
-        guard let run, var operation, let due = run.dueAttempt(of: operation) else {
+        guard let run, var operation, let due = run.operations.dueAttempt(of: operation) else {
             close(open)
             return body(nil)
         }
@@ -318,11 +318,11 @@ extension NexusTask {
         request.variant = .startOperation(
             .init(
                 service: scheduled.service, operation: scheduled.operation, requestID: scheduled.requestID,
-                callback: NexusEndpoints.systemURL, payload: run.input(of: operation),
+                callback: NexusEndpoints.systemURL, payload: run.operations.input(of: operation),
                 callbackHeader: [
-                    NexusEndpoints.callbackTokenHeader: endpoints.token(for: run.reference(to: operation))
+                    NexusEndpoints.callbackTokenHeader: endpoints.token(for: run.operations.reference(to: operation))
                 ],
-                links: [Temporal.NexusLink(run.link(to: operation))].compactMap { $0 }))
+                links: [Temporal.NexusLink(run.operations.link(to: operation))].compactMap { $0 }))
         self.init(request: request, timeoutMilliseconds: timeout)
     }
 }

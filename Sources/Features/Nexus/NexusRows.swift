@@ -71,7 +71,7 @@ extension Execution {
 
     private var operationRows: [NexusRow] {
         state.operations.compactMap { operation in
-            dueAttempt(of: operation).map {
+            operations.dueAttempt(of: operation).map {
                 NexusRow(
                     lane: .init(namespace: state.namespace, endpoint: UTF8Key(operation.endpointKey)),
                     position: TaskPosition(

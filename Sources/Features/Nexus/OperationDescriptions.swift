@@ -35,7 +35,7 @@ extension Execution {
         let scheduled = operation?.scheduled ?? .init()
         var response = Temporal.PollNexusOperationExecutionResponse(
             runID: state.runID, waitStage: isRunning ? .started : .closed, operationToken: operation?.token ?? "")
-        response.outcome = operationOutcome
+        response.outcome = operations.standaloneOutcome
         response.propagatedNexusSerializationContext = .init(
             endpoint: scheduled.endpoint, service: scheduled.service, operation: scheduled.operation)
         return response
@@ -52,7 +52,7 @@ extension Execution {
         (info.userMetadata, info.links) = (first.userMetadata, first.links + standaloneOperation.links)
         response.info = info
         if asked.includeInput { response.input = scheduled.input }
-        switch asked.includeOutcome ? operationOutcome : nil {
+        switch asked.includeOutcome ? operations.standaloneOutcome : nil {
         case .result(let payload): response.outcome = .result(payload)
         case .failure(let failure): response.outcome = .failure(failure)
         case nil: break

@@ -51,7 +51,7 @@ final class ResetProposal {
     private func findChildren(of base: Execution, completion: @escaping () -> Void) {
         guard workflows.engine.rules.boundsEntries else { return completion() }
         workflows.runs.withHistory(of: base, for: call) { [self] in
-            let children = base.openChildren(before: reset.request.workflowTaskFinishEventID)
+            let children = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID)
             guard !children.isEmpty else { return completion() }
             let chains = chains(beside: base)
             workflows.runs.scan(for: call) { database throws(StorageError) in

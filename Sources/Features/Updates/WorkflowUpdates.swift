@@ -80,7 +80,7 @@ struct UpdateCalls: NamespaceService {
                 Temporal.PollWorkflowExecutionUpdateResponse(
                     outcome: outcome, stage: stage,
                     updateRef: Temporal.UpdateRef(workflowExecution: run.execution, updateID: updateID),
-                    propagatedNexusSerializationContext: run.nexusContext(ofUpdate: updateID, engine.rules))
+                    propagatedNexusSerializationContext: run.updates.nexusContext(ofUpdate: updateID, engine.rules))
             } again: {
                 call.fail(.notFound, "update \"\(updateID)\" not found")
             }
@@ -116,12 +116,12 @@ struct UpdateCalls: NamespaceService {
                 call.respond(response(run, .completed, Temporal.Outcome(value: .failure(failure)).encoded()).encoded())
                 return true
             }
-            let eventID = run.outcomeEventID(ofUpdate: updateID, engine.rules)
+            let eventID = run.updates.outcomeEventID(ofUpdate: updateID, engine.rules)
             guard run.history.has(eventID) else {
                 runs.withEvents(of: run, from: eventID, byteCountMax: 0, for: call) { _ = answer(run, nil) }
                 return true
             }
-            switch run.stage(ofUpdate: updateID, engine.rules) {
+            switch run.updates.stage(ofUpdate: updateID, engine.rules) {
             case .completed(let outcome): call.respond(response(run, .completed, outcome).encoded())
             case .accepted where wanted != .completed: call.respond(response(run, .accepted, []).encoded())
             case .admitted where wanted == .admitted: call.respond(response(run, .admitted, []).encoded())
@@ -135,7 +135,7 @@ struct UpdateCalls: NamespaceService {
         if answer(run, nil) { return }
         let reportStage = {
             let run = engine.run(run.id.index) ?? run
-            let stage: Stage = run.stage(ofUpdate: updateID, engine.rules) == .accepted ? .accepted : .admitted
+            let stage: Stage = run.updates.stage(ofUpdate: updateID, engine.rules) == .accepted ? .accepted : .admitted
             call.respond(response(run, stage, []).encoded())
         }
         let timeout = end.map { (after: $0 - min($0, node.clock.now), action: reportStage) }
@@ -202,7 +202,7 @@ extension Execution {
         to request: Temporal.UpdateWorkflowExecutionRequest, _ stage: UpdateCalls.Stage, _ outcome: [UInt8],
         _ rules: Rules
     ) -> Temporal.UpdateWorkflowExecutionResponse {
-        let isRejected = self.stage(ofUpdate: request.updateID, rules) == .unknown
+        let isRejected = self.updates.stage(ofUpdate: request.updateID, rules) == .unknown
         return Temporal.UpdateWorkflowExecutionResponse(
             updateRef: Temporal.UpdateRef(workflowExecution: execution, updateID: request.updateID), outcome: outcome,
             stage: stage,
@@ -210,7 +210,7 @@ extension Execution {
                 ? link(reason: "Update rejected")
                 : execution.link(
                     toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted, in: namespace),
-            propagatedNexusSerializationContext: nexusContext(ofUpdate: request.updateID, rules))
+            propagatedNexusSerializationContext: updates.nexusContext(ofUpdate: request.updateID, rules))
     }
 }
 

@@ -26,15 +26,15 @@ extension Execution {
             executionDuration: isRunning
                 ? nil : Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds)),
             rootExecution: root, firstRunID: state.firstRunID, priority: request.priority,
-            versioningInfo: state.versioning?.info(with: state.workflowTask)?.encoded() ?? [],
-            workerDeploymentName: state.versioning?.deploymentName ?? "",
+            versioningInfo: version.current?.info(with: workflowTask.pending)?.encoded() ?? [],
+            workerDeploymentName: version.current?.deploymentName ?? "",
             externalPayloadSizeBytes: state.externalPayloadByteCount, externalPayloadCount: state.externalPayloadCount)
     }
 
     /// Heartbeat details and failures are left out once they would make the answer too large.
     private var describedActivities: [Temporal.PendingActivityInfo] {
         var left = Validation.payloadByteCountMax
-        return (Array(activities) + state.abandonedActivities).map { activity in
+        return (Array(activities.open) + activities.abandoned).map { activity in
             var info = activity.info
             left -= info.heartbeatDetails.count + info.lastFailure.count
             if left < 0 { (info.heartbeatDetails, info.lastFailure) = ([], []) }
@@ -45,8 +45,8 @@ extension Execution {
     fileprivate var description: Temporal.DescribeWorkflowExecutionResponse {
         let executionTimeout = request.workflowExecutionTimeout.milliseconds
         var info = info
-        info.autoResetPoints = Temporal.ResetPoints(points: state.resetPoints)
-        info.mostRecentWorkerVersionStamp = state.resetPoints.prefix(Int(state.buildPlace)).last.map {
+        info.autoResetPoints = Temporal.ResetPoints(points: reset.points)
+        info.mostRecentWorkerVersionStamp = reset.points.prefix(Int(reset.buildNumber)).last.map {
             Temporal.WorkerVersionStamp(buildID: $0.buildID)
         }
         return Temporal.DescribeWorkflowExecutionResponse(
@@ -54,11 +54,11 @@ extension Execution {
                 taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
                 workflowExecutionTimeout: request.workflowExecutionTimeout,
                 workflowRunTimeout: request.effectiveRunTimeout,
-                defaultWorkflowTaskTimeout: Temporal.Duration(milliseconds: workflowTaskTimeout),
+                defaultWorkflowTaskTimeout: Temporal.Duration(milliseconds: workflowTask.timeout),
                 userMetadata: request.userMetadata),
             workflowExecutionInfo: info, pendingActivities: describedActivities,
-            pendingChildren: state.children.map(\.info),
-            pendingWorkflowTask: state.workflowTask?.info,
+            pendingChildren: children.open.map(\.info),
+            pendingWorkflowTask: workflowTask.pending?.info,
             workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo(
                 executionExpirationTime: executionTimeout == 0
                     ? nil : Temporal.Timestamp(milliseconds: state.chainExpiresMilliseconds),
@@ -66,11 +66,11 @@ extension Execution {
                 cancelRequested: state.isCancelRequested,
                 originalStartTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
                 resetRunID: state.resetRunID, requestIDInfos: requestIDs,
-                pauseInfo: currentPause.map {
+                pauseInfo: pause.current.map {
                     .init(identity: $0.identity, pausedTime: .init(milliseconds: $0.milliseconds), reason: $0.reason)
                 },
                 propagatedNexusSerializationContext: request.propagatedNexusSerializationContext),
-            callbacks: state.callbacks.map(\.info), pendingNexusOperations: state.operations.map(\.info))
+            callbacks: callbacks.all.map(\.info), pendingNexusOperations: operations.open.map(\.info))
     }
 
     private var requestIDs: [String: Temporal.RequestIdInfo] {

@@ -54,7 +54,8 @@ final class RunOwnership {
         runtime.onMessage = logger("a run does not advance")
         runtime.onMisuse = logger("a call of a workflow did nothing")
         runtime.onPark = { id in
-            guard machine.engine.rules.readsStore, let run = machine.engine.run(id.index), run.activeOwner != nil else {
+            guard machine.engine.rules.readsStore, let run = machine.engine.run(id.index), run.swift.activeOwner != nil
+            else {
                 return
             }
             // Without it, the run is only executed once more after a restart.

@@ -14,9 +14,11 @@ extension WorkflowService {
 
     /// Gives `body` the newest run of the chain: this one, unless it has continued.
     func follow(_ run: Execution, _ call: any ServiceCall, _ body: @escaping (Execution) -> Void) {
-        guard run.hasContinued, let next = run.nextRunID else { return body(run) }
+        guard run.swift.hasContinued, let next = run.nextRunID else { return body(run) }
         runs.lookUp(.workflow(id: run.request.workflowID, runID: ""), in: namespace, for: call) { newest in
-            if let newest, newest.state.firstRunID == run.state.firstRunID, !newest.hasContinued { return body(newest) }
+            if let newest, newest.state.firstRunID == run.state.firstRunID, !newest.swift.hasContinued {
+                return body(newest)
+            }
             // Another workflow has the id by now.
             find(next, beside: run, call) { follow($0, call, body) }
         }
@@ -37,7 +39,7 @@ extension WorkflowService {
         of run: Execution, if isNeeded: Bool, _ call: any ServiceCall,
         _ body: @escaping (_ previous: Execution?, _ run: Execution) -> Void
     ) {
-        guard isNeeded, run.isFunction, let runID = run.previousRunID else { return body(nil, run) }
+        guard isNeeded, run.isFunction, let runID = run.swift.previousRunID else { return body(nil, run) }
         runs.lookUp(.workflow(id: run.request.workflowID, runID: runID), in: namespace, for: call) { previous in
             // The run may have left memory during the read.
             runs.find(.index(run.id.index), in: namespace, for: call) { body(previous, $0) }
@@ -55,7 +57,7 @@ extension WorkflowService {
                 return
             }
             runs.find(.index(run.id.index), in: namespace, for: call) { ended in
-                ended.hasContinued ? follow(ended, call, again) : call.fail(.notFound, reason)
+                ended.swift.hasContinued ? follow(ended, call, again) : call.fail(.notFound, reason)
             }
         }
     }

@@ -61,7 +61,8 @@ extension WorkflowService {
                 if case .failure(let failure) = result { return call.fail(failure) }
                 // The run may have ended otherwise meanwhile, or have continued as new.
                 runs.find(.index(run.id.index), in: namespace, for: call) { ended in
-                    let goesOn = ended.isRunning || ended.hasContinued || !request.namesRun && ended.nextRunID != nil
+                    let goesOn =
+                        ended.isRunning || ended.swift.hasContinued || !request.namesRun && ended.nextRunID != nil
                     if !goesOn { respond(ended) } else if !call.isCancelled { terminate(call, request) }
                 }
             }

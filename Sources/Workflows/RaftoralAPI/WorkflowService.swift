@@ -128,7 +128,7 @@ package struct WorkflowService: NamespaceService {
         if run.function == nil, let next = run.nextRunID {
             return find(next, beside: run, call) { awaitResult(of: $0, call) }
         }
-        if run.hasContinued { return follow(run, call) { awaitResult(of: $0, call) } }
+        if run.swift.hasContinued { return follow(run, call) { awaitResult(of: $0, call) } }
         let end = run.outline
         call.respond(
             GetWorkflowResultResponse(
@@ -143,7 +143,7 @@ package struct WorkflowService: NamespaceService {
     private func awaitProgress(of named: Execution, after known: LogIndex, _ call: any ServiceCall) {
         func hasNews(_ run: Execution) -> Bool { run.function?.progress.map { $0.index > known } == true }
         func answer(_ run: Execution, _: RunWaiters.Rejection?) -> Bool {
-            if run.hasContinued, !hasNews(run) {
+            if run.swift.hasContinued, !hasNews(run) {
                 awaitProgress(of: run, after: known, call)
                 return true
             }
@@ -152,7 +152,8 @@ package struct WorkflowService: NamespaceService {
             call.respond(
                 GetWorkflowProgressResponse(
                     runID: run.id, progress: report?.value, logIndex: report?.index ?? 0,
-                    status: run.hasContinued ? .running : run.state.status.workflowStatus, runUUID: run.state.runID))
+                    status: run.swift.hasContinued ? .running : run.state.status.workflowStatus,
+                    runUUID: run.state.runID))
             return true
         }
         follow(named, call) { run in
@@ -184,7 +185,7 @@ extension WorkflowSummary {
             epoch: swift?.epoch ?? 0, startedMilliseconds: state.startedMilliseconds,
             endedMilliseconds: state.closedMilliseconds,
             checkpointCount: UInt32(clamping: checkpointCount),
-            stalled: run.awaitedLimit.map { "waits for \($0)" } ?? swift?.stalled ?? "",
+            stalled: run.slot.awaitedLimit.map { "waits for \($0)" } ?? swift?.stalled ?? "",
             isContinued: state.status == .continuedAsNew, runUUID: state.runID,
             taskQueue: swift == nil ? run.request.taskQueue?.name ?? "" : "")
     }
@@ -205,13 +206,13 @@ extension Execution {
 
     /// The run of a worker has no checkpoints. Its open activities and children stand in for them, by the ids of their events.
     fileprivate var pendingWork: [CheckpointSummary] {
-        let activities = activities.map {
+        let activities = activities.open.map {
             CheckpointSummary(
                 position: UInt32(clamping: $0.scheduledEventID), key: $0.attributes.activityType?.name ?? "",
                 kind: "activity",
                 attempt: UInt32(clamping: $0.attempt), recordedMilliseconds: $0.scheduledMilliseconds, isPending: true)
         }
-        let children = state.children.map {
+        let children = children.open.map {
             CheckpointSummary(
                 position: UInt32(clamping: $0.initiatedEventID), key: $0.execution.workflowID, kind: "child",
                 attempt: 1, isPending: true)

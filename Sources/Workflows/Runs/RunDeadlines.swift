@@ -40,8 +40,8 @@ final class RunDeadlines {
         let countMax = group.node.limits.node.timerBatchCountMax
         for run in engine.dueRuns(at: time, limit: countMax) {
             // Each child begins with an entry of its own.
-            let messageCount = engine.run(run)?.state.outboxWaitMilliseconds == 0 ? countMax : 1
-            let ids = engine.run(run)?.state.outbox.prefix(messageCount).map(engine.idToLookUp) ?? []
+            let messageCount = engine.run(run)?.outbox.isPostponed == false ? countMax : 1
+            let ids = engine.run(run)?.outbox.messages.prefix(messageCount).map(engine.deliveries.idToLookUp) ?? []
             // The store answers in order, but later than entries without a lookup are proposed.
             for id in ids.isEmpty ? [nil] : ids.prefix(while: { ($0 == nil) == (ids[0] == nil) }) {
                 advance(run, afterLookingUp: id)

@@ -37,14 +37,16 @@ package enum Notice: Int64, Sendable {
         let wasNear =
             old?.nearLimit(count: max(count, stored.events.lastID), historyByteCount: byteCount, limits) != nil
             || (stored.events.lastID >= 1_000 || byteCount >= 1 << 20) && stored.state.function != nil
-        let hadLost = old?.callbacks.contains(where: \.isGivenUp) == true
-        guard near != nil || wasNear || hadLost || stored.state.status == .terminated || !stored.state.callbacks.isEmpty
+        let hadLost = old?.givenUpCallbacks.isEmpty == false
+        guard
+            near != nil || wasNear || hadLost || stored.state.status == .terminated
+                || !stored.state.givenUpCallbacks.isEmpty
         else { return }
         let (state, run) = (stored.state, stored.index)
         if wasNear, let old { try nearLimit.remove(of: run, old, in: database) }
         if let near { try nearLimit.add(near.rawValue, to: run, state, in: database) }
         if hadLost, let old { try lostCallback.remove(of: run, old, in: database) }
-        for (place, callback) in state.callbacks.enumerated() where callback.isLost {
+        for (place, callback) in state.givenUpCallbacks where callback.isLost {
             try lostCallback.add(callback.origin, place: place, to: run, state, in: database)
         }
         guard state.status == .terminated, state.kind == .workflow else { return }

@@ -62,7 +62,7 @@ package struct RunReader {
             pieces = try events(of: index, from: 1, byteCountMax: .max)
         } else {
             // A worker that has the run in its cache gets the events after its last task.
-            let unseen = run.isRunning ? run.state.previousStartedEventID + 1 : 0
+            let unseen = run.isRunning ? run.workflowTask.previousStartedEventID + 1 : 0
             for id in run.neededEventIDs.ordered() where id > pieces.last?.lastID ?? 0 {
                 pieces += try events(of: index, from: id, byteCountMax: id == unseen ? byteCountMax : 0)
             }

@@ -90,7 +90,7 @@ struct RunSalvage {
     }
 
     private func countVersion(of run: Execution) throws(StorageError) {
-        for use in run.storedVersionUses {
+        for use in run.version.storedVersionUses {
             try target.execute(
                 "INSERT INTO version_counts VALUES (?, ?, ?, 1) ON CONFLICT DO UPDATE SET count = count + 1",
                 .integer(Int64(run.state.namespace)), .text(use.version.text), .integer(use.isPinned ? 1 : 0))
@@ -100,7 +100,7 @@ struct RunSalvage {
     /// A child is lost unless it runs, or has messages to deliver. A parent that has already got the end ignores a second one.
     private func reportLostChildren(of run: Execution, in namespace: String) throws(StorageError) -> Bool {
         var hasChanged = false
-        for child in run.state.children where !child.execution.runID.isEmpty {
+        for child in run.children.open where !child.execution.runID.isEmpty {
             let activeCount = try target.number(
                 """
                 SELECT count(*) FROM run_states INDEXED BY states_by_workflow
@@ -108,11 +108,11 @@ struct RunSalvage {
                 """, .integer(Int64(run.state.namespace)), .text(child.execution.workflowID),
                 .text(run.state.request.workflowID))
             guard activeCount == 0 else { continue }
-            run.reportLoss(of: child, in: namespace)
+            run.children.reportLoss(of: child, in: namespace)
             hasChanged = true
         }
-        guard run.state.lentIndex > 0, try !hasBorrower(run) else { return hasChanged }
-        run.endLostLoan()
+        guard run.slot.phase == .lent, try !hasBorrower(run) else { return hasChanged }
+        run.slot.endLostLoan()
         return true
     }
 
@@ -122,7 +122,7 @@ struct RunSalvage {
             "SELECT state FROM run_states WHERE namespace = ? AND parent_id = ? AND (status = 1 OR due_ms IS NOT NULL)",
             [.integer(Int64(parent.state.namespace)), .text(parent.state.request.workflowID)]
         ) { row in
-            if (try? ExecutionState(stored: row.bytes(0)))?.borrowedIndex == parent.state.lentIndex { isFound = true }
+            if (try? ExecutionState(stored: row.bytes(0)))?.hasBorrowedSlot(of: parent) == true { isFound = true }
         }
         return isFound
     }

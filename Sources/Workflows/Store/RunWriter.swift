@@ -40,7 +40,7 @@ package struct RunWriter {
             else { return }
             old = (try? ExecutionState(stored: bytes)) ?? state
         }
-        let isActive = state.status == .running || !state.outbox.isEmpty || state.hasOpenCalls || state.keepsSlots
+        let isActive = state.status == .running || state.hasWorkAfterEnd
         let run = isActive ? view(of: state, stored) : nil
         let former = old.flatMap { $0.status == .running ? view(of: $0, stored) : nil }
         let calling = former ?? old.flatMap { $0.hasOpenCalls ? view(of: $0, stored) : nil }
@@ -54,7 +54,7 @@ package struct RunWriter {
         }
         try waits.write(run, at: index, awaitedMessage: stored.awaitedMessage, wasRunning: former != nil, in: database)
         try Notice.write(stored, after: old, limits, in: database)
-        let owner = run?.activeOwner
+        let owner = run?.swift.activeOwner
         let changing: [StateValue] = [
             .integer(stored.events.lastID), .integer(Int64(stored.historyByteCount)), .integer(stored.checkpointCount),
             run?.wakeMilliseconds.map { .integer($0) } ?? .null, owner.map { .number($0.node.rawValue) } ?? .null,

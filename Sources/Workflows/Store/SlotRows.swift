@@ -18,7 +18,7 @@ struct SlotRows {
 
     mutating func add(_ count: Int, forSlotsOf run: Execution?) {
         guard let run else { return }
-        for (slot, isOfRuns) in run.slots {
+        for (slot, isOfRuns) in run.slot.counted {
             let kind: Kind = slot.isAwaited ? .waitingRuns : isOfRuns ? .runs : .activities
             let row = Row(
                 namespace: run.state.namespace, kind: kind.rawValue, queue: UTF8Key(slot.queue),

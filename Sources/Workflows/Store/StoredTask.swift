@@ -204,26 +204,26 @@ extension Execution {
     }
 
     /// Of the version that gets its workflow tasks now.
-    var routedWorkflowQueue: TaskQueueKey { workflowQueue.of(workflowVersion) }
+    var routedWorkflowQueue: TaskQueueKey { workflowQueue.of(version.ofNextTask) }
 
     /// Nil unless it waits for a worker.
     var waitingWorkflowTask: StoredTask? {
-        guard let task = state.workflowTask, task.startedIndex == 0 else { return nil }
+        guard let task = workflowTask.pending, !task.isStarted else { return nil }
         return StoredTask(
             queue: workflowQueue,
             position: TaskPosition(
                 dueMilliseconds: task.scheduledMilliseconds, run: id.index, scheduledEventID: task.scheduledEventID),
-            attempt: task.attempt, priority: priority(), route: route)
+            attempt: task.attempt, priority: priority(), route: version.route)
     }
 
     func waitingTask(_ activity: PendingActivity) -> StoredTask? {
-        guard activity.isWaiting, !isMoving else { return nil }
+        guard activity.isWaiting, !version.isMoving else { return nil }
         return StoredTask(
             queue: TaskQueueKey(state.namespace, name: activity.attributes.taskQueue?.name ?? "", kind: .activity),
             position: TaskPosition(
                 dueMilliseconds: activity.attemptMilliseconds, run: id.index,
                 scheduledEventID: activity.scheduledEventID),
-            attempt: activity.attempt, priority: priority(activity.attributes.priority), route: route)
+            attempt: activity.attempt, priority: priority(activity.attributes.priority), route: version.route)
     }
 
     func waitingTask(_ task: QueuedTask) -> StoredTask? {
@@ -237,7 +237,7 @@ extension Execution {
 
     /// If the limit has an attribute, its value takes the place of the fairness key.
     private var waitingAdmission: StoredTask? {
-        guard waitsForLimit, let slot = state.slot else { return nil }
+        guard waitsForLimit, let slot = slot.own else { return nil }
         var priority = priority()
         if !slot.takesTurns { (priority.fairnessKey, priority.weight) = (UTF8Key(slot.key), 1) }
         return StoredTask(
@@ -247,8 +247,8 @@ extension Execution {
     }
 
     var taskRows: [TaskRow] {
-        guard state.workflowTask != nil || !activities.isEmpty || waitsForLimit else { return [] }
-        var rows = ([waitingWorkflowTask, waitingAdmission] + activities.map(waitingTask)).compactMap {
+        guard workflowTask.phase != .idle || !activities.isEmpty || waitsForLimit else { return [] }
+        var rows = ([waitingWorkflowTask, waitingAdmission] + activities.open.map(waitingTask)).compactMap {
             $0.map(TaskRow.init)
         }
         func add(_ token: TaskToken, _ requestID: String, _ milliseconds: Int64) {
@@ -260,8 +260,8 @@ extension Execution {
             rows.append(
                 TaskRow(state.namespace, kind: HandOut.kind, lane: "", position, poll: .text(poll), token: token))
         }
-        if let task = state.workflowTask { add(token(of: task), task.requestID, task.startedMilliseconds) }
-        for activity in activities { add(token(of: activity), activity.requestID, activity.startedMilliseconds) }
+        if let task = workflowTask.pending { add(token(of: task), task.requestID, task.startedMilliseconds) }
+        for activity in activities.open { add(token(of: activity), activity.requestID, activity.startedMilliseconds) }
         return rows
     }
 }

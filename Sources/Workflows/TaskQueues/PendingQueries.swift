@@ -106,14 +106,17 @@ final class PendingQueries {
             remove(number)?.call.respond(run.queryRejection(.paused))
         } else if let reason = obstacle(to: query, run) {
             if let call = remove(number)?.call { ExecutionRejection.notReady(reason).fail(call) }
-        } else if run.state.workflowTask != nil {
+        } else if run.workflowTask.phase != .idle {
             dispatcher.remove(.query(number))
             announce(number, query)
-        } else if run.state.previousStartedEventID > 0, dispatcher.entries[.query(number)]?.stored.route != run.route {
+        } else if run.workflowTask.previousStartedEventID > 0,
+            dispatcher.entries[.query(number)]?.stored.route != run.version.route
+        {
             let position = TaskPosition(
                 dueMilliseconds: dispatcher.group.milliseconds, run: run.id.index, scheduledEventID: 0)
             let task = StoredTask(
-                queue: run.workflowQueue, position: position, attempt: 1, priority: run.priority(), route: run.route)
+                queue: run.workflowQueue, position: position, attempt: 1, priority: run.priority(),
+                route: run.version.route)
             dispatcher.enqueue(.query(number), task, of: run, mayStick: mayStick)
         }
     }
@@ -143,10 +146,10 @@ final class PendingQueries {
 
     /// Why no worker can answer in time, in Temporal's words.
     private func obstacle(to query: Query, _ run: Execution) -> String? {
-        if run.isTaskFailing { return "Unable to query workflow due to Workflow Task in failed state." }
-        guard run.state.previousStartedEventID == 0 else { return nil }
+        if run.workflowTask.isFailing { return "Unable to query workflow due to Workflow Task in failed state." }
+        guard run.workflowTask.previousStartedEventID == 0 else { return nil }
         guard run.isRunning else { return "Workflow execution closed before WorkflowTaskStarted event" }
-        guard let deadline = query.call.deadline, run.state.workflowTask == nil else { return nil }
+        guard let deadline = query.call.deadline, run.workflowTask.phase == .idle else { return nil }
         let leftMilliseconds = Int64((deadline - min(deadline, dispatcher.now)) / 1_000_000)
         return run.state.firstTaskMilliseconds > dispatcher.group.milliseconds + leftMilliseconds
             ? "Workflow task is not scheduled yet." : nil
@@ -156,7 +159,7 @@ final class PendingQueries {
     private func failWithoutWorker(_ number: UInt64) {
         guard let query = queries[number], !query.isOut else { return }
         let run = run(of: query)
-        guard run.state.previousStartedEventID > 0, run.state.workflowTask?.startedIndex ?? 0 == 0,
+        guard run.workflowTask.previousStartedEventID > 0, run.workflowTask.phase != .started,
             dispatcher.stickyQueue(of: run) == nil,
             !dispatcher.isPolled(run.routedWorkflowQueue, within: Self.workerSilence)
         else { return }
@@ -167,8 +170,8 @@ final class PendingQueries {
     func handOut(_ number: UInt64, to poller: Poller) -> Bool {
         guard let query = queries[number], !query.isOut else { return false }
         let run = run(of: query)
-        guard run.state.workflowTask == nil else { return false }
-        guard run.workflowVersion == poller.version else {
+        guard run.workflowTask.phase == .idle else { return false }
+        guard run.version.ofNextTask == poller.version else {
             dispatch(number, mayStick: false)
             return false
         }
@@ -186,7 +189,8 @@ final class PendingQueries {
         let token = TaskToken(
             scheduledEventID: Int64(bitPattern: node.id.rawValue), startedIndex: LogIndex(rawValue: number),
             workflowHash: UInt64(run.state.namespace))
-        var task = run.queryTaskAnswer(token: token.encoded(), query: query.query, hasCache: poller.isSticky)
+        var task = run.workflowTask.queryTaskAnswer(
+            token: token.encoded(), query: query.query, hasCache: poller.isSticky)
         task.pollerScalingDecision = poller.advice(now: dispatcher.now)
         poller.end().respond(task)
         return true

@@ -34,12 +34,12 @@ final class StaleCaches {
             rewoundIndex: rewoundIndex)
         let key = Key(namespace: run.state.namespace, token: token)
         if evicted.newer.contains(key) || evicted.older.contains(key) || isNewerThanThisNode(poller) { return false }
-        if poller.isSticky, run.isSticky(to: poller.key.name, after: rewoundIndex) { return false }
+        if poller.isSticky, run.workflowTask.isSticky(to: poller.key.name, after: rewoundIndex) { return false }
         waiting[key, default: []].append(resume)
         _ = dispatcher.node.clock.schedule(after: .milliseconds(Self.answerMillisecondsMax)) { [weak self] in
             self?.resume(key)
         }
-        poller.end().respond(run.evictionTask(token: token.encoded))
+        poller.end().respond(run.workflowTask.evictionTask(token: token.encoded))
         return true
     }
 

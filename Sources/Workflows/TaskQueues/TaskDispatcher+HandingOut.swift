@@ -141,7 +141,7 @@ extension TaskDispatcher {
     private func takeOffers(for command: ExecutionCommand, in name: String) -> [TaskOffer] {
         guard isLeading, let namespace = engine.namespaces[name]?.number else { return [] }
         func workflowTask(of run: Execution?) -> [TaskQueueKey] {
-            guard let run, run.isRunning, run.kind == .workflow, run.state.workflowTask == nil else { return [] }
+            guard let run, run.isRunning, run.kind == .workflow, run.workflowTask.phase == .idle else { return [] }
             return [stickyQueue(of: run) ?? run.routedWorkflowQueue]
         }
         let keys: [TaskQueueKey]
@@ -156,7 +156,8 @@ extension TaskDispatcher {
         case .nextWorkflowTask(let run): keys = workflowTask(of: engine.run(run))
         case .activities(let run, let commands):
             keys = commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
-                destination(TaskQueueKey(namespace, name: $0, kind: .activity), engine.run(run)?.route ?? .init())
+                destination(
+                    TaskQueueKey(namespace, name: $0, kind: .activity), engine.run(run)?.version.route ?? .init())
             }
         }
         return keys.compactMap { key in
@@ -221,7 +222,7 @@ extension TaskDispatcher {
     func workflowTaskAnswer(
         _ token: TaskToken, hasCache: Bool, beside otherByteCount: Int = 0
     ) -> Temporal.PollWorkflowTaskQueueResponse? {
-        engine.run(token.run)?.workflowTaskAnswer(
+        engine.run(token.run)?.workflowTask.answer(
             token, hasCache: hasCache, queries: carriedQueries.queries(for: token), beside: otherByteCount)
     }
 
@@ -245,7 +246,7 @@ extension TaskDispatcher {
             if let advice = poller.advice(now: now) { task?.pollerScalingDecision = advice }
             answer = task?.encoded()
         } else {
-            var task = engine.run(token.run)?.activityTaskAnswer(token)
+            var task = engine.run(token.run)?.activities.taskAnswer(token)
             if let advice = poller.advice(now: now) { task?.pollerScalingDecision = advice }
             answer = task?.encoded()
         }

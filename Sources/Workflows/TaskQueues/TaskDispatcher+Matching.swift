@@ -121,7 +121,7 @@ extension TaskDispatcher {
     func followAdmission(of index: LogIndex) {
         withdraw(.admission(index))
         enqueue(.admission(index))
-        guard let run = engine.run(index), run.waitsBehindAncestor else { return }
+        guard let run = engine.run(index), run.slot.waitsBehindAncestor else { return }
         node.log(
             .warning, "a child waits for a limit that its ancestor counts for: if that waits for it, raise the limit",
             [

@@ -139,7 +139,7 @@ package final class TaskDispatcher {
         guard mayStick, let sticky = stickyQueue(of: run) else {
             return add(.init(task, stored), to: destination(of: stored), isFirst: isFirst)
         }
-        let asked = run.state.sticky?.scheduleToStartTimeout?.milliseconds ?? 0
+        let asked = run.workflowTask.sticky?.scheduleToStartTimeout?.milliseconds ?? 0
         let timeout = asked > 0 ? UInt64(min(asked, 86_400_000)) : node.limits.node.stickyTaskMilliseconds
         let expires = injectedBugs.contains(.ignoresStickyTimeouts) ? .max : now + .milliseconds(timeout)
         add(.init(task, stored, expires: expires), to: sticky, isFirst: isFirst)
@@ -160,12 +160,12 @@ package final class TaskDispatcher {
 
     /// The queue of the worker that has the run in its cache, as long as that worker polls and no more urgent task waits for it.
     func stickyQueue(of run: Execution) -> TaskQueueKey? {
-        guard let name = run.state.sticky?.workerTaskQueue?.name, !name.isEmpty,
+        guard let name = run.workflowTask.sticky?.workerTaskQueue?.name, !name.isEmpty,
             entries.isEmpty || queues[run.routedWorkflowQueue]?.hasTasks(moreUrgentThan: run.priority().level) != true
         else { return nil }
         let key = TaskQueueKey(run.state.namespace, name: name, kind: .workflow)
         let isPolled = isPolled(key, within: .milliseconds(node.limits.node.stickyQueueMilliseconds))
-        return isPolled && queues[key]?.stickyVersion == run.workflowVersion ? key : nil
+        return isPolled && queues[key]?.stickyVersion == run.version.ofNextTask ? key : nil
     }
 
     func isPolled(_ key: TaskQueueKey, within span: Nanoseconds) -> Bool {

@@ -109,7 +109,7 @@ extension TemporalService {
 
 extension Execution {
     /// The pending task repeats one that failed, or only brings updates. Its events may never be stored.
-    fileprivate var hasTransientTask: Bool { state.workflowTask?.isTransient ?? false }
+    fileprivate var hasTransientTask: Bool { workflowTask.pending?.isTransient ?? false }
 
     /// The number of events that are stored, or will be when the pending task ends.
     package var lastingEventCount: Int64 { hasTransientTask ? history.count : visibleEventCount }

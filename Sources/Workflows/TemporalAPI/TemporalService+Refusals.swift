@@ -40,7 +40,7 @@ extension TemporalService {
         workflows.read(for: call) { _ in
             runs.find(.index(token.run), in: service.namespace, for: call) { run in
                 // A worker that does the same again is left to its timeout, which grows.
-                guard run.state.workflowTask?.attempt == 1 else { return call.fail(refusal.status) }
+                guard run.workflowTask.pending?.attempt == 1 else { return call.fail(refusal.status) }
                 service.respondWorkflowTaskFailed(call, request)
             }
         }

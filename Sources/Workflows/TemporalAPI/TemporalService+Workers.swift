@@ -74,7 +74,7 @@ extension TemporalService {
                 if let next { dispatcher.proposeUntilApplied(.returnWorkflowTask(.init(token: next))) }
                 for token in activities { dispatcher.proposeUntilApplied(.returnActivity(.init(token: token))) }
             }
-            let tasks = activities.compactMap { run?.activityTaskAnswer($0) }
+            let tasks = activities.compactMap { run?.activities.taskAnswer($0) }
             let byteCount = next == nil ? 0 : tasks.reduce(0) { $0 + 8 + $1.encoded().count }
             return Temporal.RespondWorkflowTaskCompletedResponse(
                 workflowTask: next.flatMap {

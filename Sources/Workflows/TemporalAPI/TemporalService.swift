@@ -30,7 +30,7 @@ package struct TemporalService: NamespaceService {
             let run = engine.run(index)
             return Temporal.StartWorkflowExecutionResponse(
                 runID: runID,
-                eagerWorkflowTask: task.flatMap { run?.workflowTaskAnswer($0, hasCache: false) },
+                eagerWorkflowTask: task.flatMap { run?.workflowTask.answer($0, hasCache: false) },
                 started: isNew, status: run?.shownStatus ?? .unspecified,
                 firstExecutionRunID: run?.state.firstRunID ?? runID, link: request.link(to: runID, run, in: namespace))
         }
@@ -80,7 +80,7 @@ package struct TemporalService: NamespaceService {
         guard start.request.versioningOverride.isEmpty || workflows.hasDeployments(call) else { return }
         guard let start = withFunction(start, call) else { return }
         let id = start.request.workflowID
-        guard engine.needsFormerRun(id, start.request.workflowIDReusePolicy) else {
+        guard engine.starts.needsFormerRun(id, start.request.workflowIDReusePolicy) else {
             return propose(start, orAgainFor: call, completion)
         }
         runs.formerRun(id) { result in

@@ -1,0 +1,170 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// An attempt goes to a worker, or returns to its queue.
+extension ActivityPart {
+    func handOut(
+        _ start: ExecutionCommand.StartActivity, _ change: inout Change
+    ) throws(ExecutionRejection) -> ExecutionResult {
+        guard let place = run.activityMemory.open.place(ofEvent: start.scheduledEventID), self[place].isWaiting,
+            self[place].attempt == start.attempt, run.version.takes(self[place], on: WorkerVersion(start.version)),
+            start.taskQueue.isEmpty || start.taskQueue.isExactly(self[place].attributes.taskQueue?.name ?? "")
+        else { throw .notFound("the activity task is gone") }
+        if run.version.mustMove(before: WorkerVersion(start.version)) {
+            run.version.move(to: WorkerVersion(start.version), &change)
+            return .done
+        }
+        return .task(
+            try handOut(
+                activity: place, to: WorkerVersion(start.version), identity: start.identity, requestID: start.requestID,
+                change))
+    }
+
+    private func handOut(
+        activity place: Int, to worker: WorkerVersion, identity: String, requestID: String, _ change: borrowing Change
+    ) throws(ExecutionRejection) -> TaskToken {
+        invariant(self[place].isWaiting, "only an attempt that waits goes to a worker")
+        let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
+        let slot = try run.slot.attemptSlot(for: self[place], change.rules)
+        if let slot { run.space?.slotCounts.add(1, to: slot, isOfRuns: false) }
+        modify(place) {
+            $0.slot = slot
+            $0.startedIndex = entry
+            $0.startedMilliseconds = now
+            $0.heartbeatMilliseconds = now
+            $0.tokenCheck = check
+            $0.identity = identity
+            $0.requestID = requestID
+        }
+        if run.version.mayBeVersioned, change.rules.countsBusyVersions {
+            modify(place) { $0.version = worker.text }
+            run.version.didHandOutActivity(to: worker)
+        }
+        return run.token(of: self[place])
+    }
+
+    /// The worker that scheduled them begins with them at once, as far as they fit into its answer.
+    func startEagerly(_ scheduledIDs: [Int64], identity: String, _ change: inout Change) -> [TaskToken] {
+        guard !scheduledIDs.isEmpty else { return [] }
+        // The next workflow task needs room for its updates and its first event; the others follow in pages.
+        let first = run.workflowTask.previousStartedEventID + 1
+        var left =
+            Validation.answerByteCountMax - run.updates.waitingByteCount
+            - run.history.slice(from: first, through: first).count
+        let fixedByteCount =
+            256 + run.request.workflowID.utf8.count + (run.request.workflowType?.name.utf8.count ?? 0)
+            + run.request.priority.count
+        var tokens: [TaskToken] = []
+        for scheduledID in scheduledIDs {
+            guard let place = run.activityMemory.open.place(ofEvent: scheduledID), self[place].isWaiting else {
+                continue
+            }
+            if change.rules.readsStore, !mayBeginEagerly(self[place]) { continue }
+            guard run.version.takes(self[place], on: run.version.ofLastTask) else { continue }
+            left -= fixedByteCount + run.history.slice(from: scheduledID, through: scheduledID).count
+            if left < 0, change.rules.fillsAnswers { break }
+            if let token = try? handOut(
+                activity: place, to: run.version.ofLastTask, identity: identity, requestID: "\(change.index)", change)
+            {
+                tokens.append(token)
+            }
+        }
+        change.effects.removeAll { effect in
+            guard case .activityQueued(run.id.index, let scheduledID) = effect else { return false }
+            return run.activityMemory.open.element(ofEvent: scheduledID)?.isStarted == true
+        }
+        return tokens
+    }
+
+    /// An attempt that waits for a worker leaves its queue.
+    func withdraw(_ activity: PendingActivity) {
+        if activity.isWaiting { run.activityMemory.withdrawn.append(activity.scheduledEventID) }
+    }
+
+    func takeBack(_ token: TaskToken, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let place = try attemptIndex(ActivityTarget(token: token), change.rules)
+        run.slot.free(self[place].slot)
+        modify(place) { ($0.startedIndex, $0.slot) = (0, nil) }
+        let requestedID = self[place].cancelRequestedEventID
+        if requestedID > 0 {
+            close(
+                at: place,
+                .activityTaskCanceledEventAttributes(
+                    Temporal.ActivityTaskCanceledEventAttributes(
+                        latestCancelRequestedEventID: requestedID, scheduledEventID: token.scheduledEventID)), &change)
+            return .done
+        }
+        if self[place].pause != nil, change.rules.pausesReturnedAttempts {
+            modify(place) { $0.isQueued = false }
+            return .done
+        }
+        change.effects.append(.activityQueued(run.id.index, scheduledEventID: token.scheduledEventID))
+        return .done
+    }
+
+    /// The index of the activity that a report names.
+    /// - Parameter mayWait: whether it counts when no attempt is under way.
+    func attemptIndex(_ target: ActivityTarget, _ rules: Rules, mayWait: Bool = false) throws(ExecutionRejection) -> Int
+    {
+        let place = target.token.map(activityIndex(of:)) ?? run.activityMemory.open.place(of: target.activityID, rules)
+        guard let place, mayWait || self[place].isStarted else {
+            throw .notFound("invalid activityID or activity already timed out or completed")
+        }
+        return place
+    }
+
+    /// Issues a new token for an attempt that never reached its worker. The old token is void from now on.
+    func reclaim(_ token: TaskToken, _ change: borrowing Change) throws(ExecutionRejection) -> TaskToken {
+        let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
+        let place = try attemptIndex(ActivityTarget(token: token), change.rules)
+        modify(place) {
+            ($0.startedIndex, $0.startedMilliseconds, $0.heartbeatMilliseconds, $0.tokenCheck) = (
+                entry, now, now, check
+            )
+        }
+        return run.token(of: self[place])
+    }
+
+    /// The index of the activity whose attempt has this token.
+    func activityIndex(of token: TaskToken) -> Int? {
+        guard token.startedIndex > 0, let place = run.activityMemory.open.place(ofEvent: token.scheduledEventID) else {
+            return nil
+        }
+        return token.isSame(as: run.token(of: self[place])) ? place : nil
+    }
+
+    /// Queues the waiting attempts again, because their version or priority has changed.
+    func requeue(_ change: inout Change) {
+        for activity in run.activityMemory.open where activity.isWaiting {
+            change.effects.append(.activityQueued(run.id.index, scheduledEventID: activity.scheduledEventID))
+        }
+    }
+
+    func mayBeginEagerly(_ activity: PendingActivity) -> Bool {
+        run.priority(activity.attributes.priority).mayBeEager
+            && run.space?.settings(.activity, activity.attributes.taskQueue?.name ?? "")?.holdsTasksBack != true
+    }
+
+    /// The answer for the worker that has taken the attempt, or nil if the attempt has ended already.
+    package func taskAnswer(_ token: TaskToken) -> Temporal.PollActivityTaskQueueResponse? {
+        guard let activity = activityIndex(of: token).map({ run.activityMemory.open[$0] }),
+            let scheduled = run.history.payloads(ofActivity: token.scheduledEventID)
+        else { return nil }
+        return Temporal.PollActivityTaskQueueResponse(
+            taskToken: token.encoded(), workflowNamespace: run.namespace,
+            workflowType: run.kind == .workflow ? run.request.workflowType : nil,
+            workflowExecution: run.kind == .workflow ? run.execution : .init(),
+            activityType: activity.attributes.activityType,
+            activityID: activity.attributes.activityID,
+            header: scheduled.header, input: scheduled.input, heartbeatDetails: activity.heartbeatDetails,
+            scheduledTime: Temporal.Timestamp(milliseconds: activity.scheduledMilliseconds),
+            currentAttemptScheduledTime: Temporal.Timestamp(milliseconds: activity.attemptMilliseconds),
+            startedTime: Temporal.Timestamp(milliseconds: activity.startedMilliseconds), attempt: activity.attempt,
+            scheduleToCloseTimeout: activity.attributes.scheduleToCloseTimeout,
+            startToCloseTimeout: activity.attributes.startToCloseTimeout,
+            heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,
+            priority: Temporal.Priority.merge(activity.attributes.priority ?? [], into: run.request.priority),
+            activityRunID: run.kind == .workflow ? "" : run.state.runID,
+            propagatedNexusSerializationContext: run.kind == .workflow ? [] : run.standaloneActivity.nexusContext)
+    }
+}

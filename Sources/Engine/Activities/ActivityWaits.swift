@@ -1,0 +1,35 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension ActivityPart {
+    /// The run waits for the first activity that fails; else for the one that has waited longest for a worker; else for any.
+    var wait: Wait? {
+        var chosen: PendingActivity?
+        for activity in run.activityMemory.open {
+            if activity.attempt >= 3, activity.pause == nil {
+                let failure = Temporal.Failure(reading: activity.lastFailure)
+                if failure?.isBenign != true { return activity.wait(.activityFails, failure) }
+            }
+            if chosen.map({ activity.urgency < $0.urgency }) ?? true { chosen = activity }
+        }
+        return chosen.map { $0.wait($0.isWaiting ? .queuedActivity : $0.pause == nil ? .activity : .paused) }
+    }
+}
+
+extension PendingActivity {
+    fileprivate var urgency: (Int, Int64) { (isWaiting ? 0 : pause == nil ? 1 : 2, attemptMilliseconds) }
+
+    fileprivate func wait(_ kind: Wait.Kind, _ failure: Temporal.Failure? = nil) -> Wait {
+        var wait = Wait(
+            kind: kind, queue: attributes.taskQueue?.name ?? "",
+            sinceMilliseconds: kind == .queuedActivity
+                ? attemptMilliseconds : pause?.milliseconds ?? scheduledMilliseconds,
+            untilMilliseconds: isQueued || pause != nil ? 0 : attemptMilliseconds,
+            name: attributes.activityType?.name ?? "", activityID: attributes.activityID, attempt: attempt)
+        guard kind == .activityFails else { return wait }
+        wait.failingActivity = wait.name
+        wait.message = failure?.message.shortened(to: Trouble.messageByteCountMax) ?? ""
+        wait.cause = Wait.cause(ofType: failure?.typeName.shortened(to: Trouble.nameByteCountMax) ?? "", wait.message)
+        return wait
+    }
+}

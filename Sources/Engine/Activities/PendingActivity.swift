@@ -1,0 +1,120 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension PendingActivity {
+    package enum Phase {
+        /// The next attempt waits for its time: the start delay, or the backoff of a retry.
+        case backingOff
+        /// The attempt waits for a worker. Below level 8, a returned attempt of a paused activity has this phase, too.
+        case queued
+        /// A worker has the attempt.
+        case started
+        /// An operator has paused the activity.
+        case paused
+        /// An operator has paused the whole run.
+        case held
+    }
+
+    package var phase: Phase {
+        isStarted ? .started : isHeld ? .held : isQueued ? .queued : pause == nil ? .backingOff : .paused
+    }
+
+    package var isStarted: Bool { startedIndex > 0 }
+    /// A worker may take the attempt.
+    public var isWaiting: Bool { phase == .queued && pause == nil }
+
+    /// When the whole activity times out; 0: never.
+    var closeDeadlineMilliseconds: Int64 {
+        let timeout = attributes.scheduleToCloseTimeout.milliseconds
+        return timeout == 0 ? 0 : scheduledMilliseconds + timeout
+    }
+
+    /// When something is due next: a timeout, or with nil the next attempt.
+    var nextDeadline: (milliseconds: Int64, timeout: Temporal.TimeoutType?)? {
+        var next: (milliseconds: Int64, timeout: Temporal.TimeoutType?)?
+        func consider(_ from: Int64, _ span: Int64, _ timeout: Temporal.TimeoutType?) {
+            guard span > 0 || timeout == nil else { return }
+            let milliseconds = from + span
+            if next.map({ milliseconds < $0.milliseconds }) ?? true { next = (milliseconds, timeout) }
+        }
+        // Among equal deadlines, the one that is considered first wins.
+        switch phase {
+        case .started: consider(startedMilliseconds, attributes.startToCloseTimeout.milliseconds, .startToClose)
+        case .queued: consider(attemptMilliseconds, attributes.scheduleToStartTimeout.milliseconds, .scheduleToStart)
+        case .backingOff: consider(attemptMilliseconds, 0, nil)
+        case .paused: if pause?.keepsDeadline != true { return nil }
+        case .held: return nil
+        }
+        consider(scheduledMilliseconds, attributes.scheduleToCloseTimeout.milliseconds, .scheduleToClose)
+        if isStarted {
+            consider(heartbeatMilliseconds, attributes.heartbeatTimeout.milliseconds, .heartbeat)
+        }
+        return next
+    }
+}
+
+extension Temporal.ScheduleActivityTaskCommandAttributes {
+    /// The size of the variable fields that an open activity keeps of its command.
+    var optionByteCount: Int {
+        let names = activityID.utf8.count + (activityType?.name.utf8.count ?? 0) + (taskQueue?.name.utf8.count ?? 0)
+        return names + (priority?.count ?? 0) + (retryPolicy?.typeByteCount ?? 0)
+    }
+
+    /// Schedule-to-close, or else the run's timeout, is the default and the bound of the other timeouts.
+    mutating func fillTimeouts(runTimeout: Int64) {
+        let close = shorter(scheduleToCloseTimeout.milliseconds, runTimeout)
+        let start = shorter(startToCloseTimeout.milliseconds, close)
+        let wait = shorter(scheduleToStartTimeout.milliseconds, close)
+        let beat = heartbeatTimeout.milliseconds == 0 ? 0 : shorter(heartbeatTimeout.milliseconds, start)
+        scheduleToCloseTimeout = Temporal.Duration(milliseconds: close)
+        startToCloseTimeout = Temporal.Duration(milliseconds: start)
+        scheduleToStartTimeout = Temporal.Duration(milliseconds: wait)
+        heartbeatTimeout = Temporal.Duration(milliseconds: beat)
+    }
+}
+
+extension Temporal.TimeoutType {
+    var name: String {
+        switch self {
+        case .startToClose: "StartToClose"
+        case .scheduleToStart: "ScheduleToStart"
+        case .scheduleToClose: "ScheduleToClose"
+        case .heartbeat: "Heartbeat"
+        case .unspecified, .unrecognized: "Unspecified"
+        }
+    }
+}
+
+extension Temporal.Payload {
+    /// `temporal.api.common.v1.Payloads` with one text in JSON.
+    static func list(text: String) -> [UInt8] {
+        let payload = Temporal.Payload(
+            metadata: ["encoding": Array("json/plain".utf8)], data: Array("\"\(text)\"".utf8))
+        return Temporal.Payloads(payloads: [payload]).encoded()
+    }
+}
+
+extension PendingActivity: Pending {
+    public var id: String { attributes.activityID }
+    public var eventID: Int64 { scheduledEventID }
+    public var dueMilliseconds: Int64? { nextDeadline?.milliseconds }
+    public var byteCount: Int { 400 + lastFailure.count + heartbeatDetails.count + Int(optionByteCount) }
+}
+
+extension ExecutionState {
+    /// Rebuilds the activities of a reset from an event before its point.
+    mutating func replayActivities(_ attributes: Temporal.HistoryEvent.Attributes, id: Int64, now: Int64) {
+        switch attributes {
+        case .activityTaskScheduledEventAttributes(let scheduled):
+            activities.append(
+                PendingActivity(
+                    scheduledEventID: id, attributes: scheduled.command, attempt: 1, scheduledMilliseconds: now,
+                    attemptMilliseconds: now))
+        case .activityTaskCancelRequestedEventAttributes(let cancel):
+            for place in activities.indices where activities[place].scheduledEventID == cancel.scheduledEventID {
+                activities[place].cancelRequestedEventID = id
+            }
+        default: if let ended = attributes.endedActivity { activities.removeAll { $0.scheduledEventID == ended } }
+        }
+    }
+}

@@ -1,0 +1,199 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension Execution { package var outbox: OutboxPart { OutboxPart(run: self) } }
+
+/// The messages that a run has yet to deliver to other runs, in order.
+/// - State: `outbox`, `outboxMilliseconds`, `outboxWaitMilliseconds`, `outboxMemory`.
+package struct OutboxPart: RunPart {
+    package let run: Execution
+
+    struct Memory {
+        var byteCount = 0
+    }
+
+    package var messages: [OutgoingMessage] { run.state.outbox }
+    /// The receiver of the first message could not take it.
+    package var isPostponed: Bool { run.state.outboxWaitMilliseconds != 0 }
+    var byteCount: Int { run.outboxMemory.byteCount }
+    var backgroundDeadline: Int64? { run.state.outbox.isEmpty ? nil : run.state.outboxMilliseconds }
+
+    func didLoad() { measure() }
+    func measure() { run.outboxMemory.byteCount = messages.reduce(0) { $0 + $1.byteCount } }
+    /// A message that has waited for its receiver may be void now.
+    func didClose(_: borrowing Change) { run.state.outboxMilliseconds = 0 }
+
+    func didChange(in _: ExecutionMachine, _ change: inout Change) {
+        if let due = backgroundDeadline, due <= change.now { change.senders.append(run.id.index) }
+    }
+
+    /// The message leaves with this entry, or with one of the next.
+    func send(_ message: OutgoingMessage) {
+        run.state.outbox.append(message)
+        run.outboxMemory.byteCount += message.byteCount
+    }
+
+    func sendFirst(_ messages: [OutgoingMessage]) {
+        run.state.outbox.insert(contentsOf: messages, at: 0)
+        measure()
+    }
+
+    func removeFirst() {
+        run.outboxMemory.byteCount -= run.state.outbox.removeFirst().byteCount
+        (run.state.outboxMilliseconds, run.state.outboxWaitMilliseconds) = (0, 0)
+        invariant(byteCount >= 0, "each message was counted when it was sent")
+    }
+
+    /// Undelivered messages of one run to others.
+    static let outgoingCountMax = 2_000
+
+    func problem(in signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, openCount: Int)
+        -> CommandProblem?
+    {
+        guard signal.execution?.workflowID.isEmpty == false, !signal.signalName.isEmpty else {
+            return CommandProblem(
+                cause: .badSignalWorkflowExecutionAttributes, reason: "the signal has no name or no workflow id")
+        }
+        guard openCount < Self.outgoingCountMax else {
+            return CommandProblem(
+                cause: .pendingSignalsLimitExceeded, reason: "\(openCount) messages to other workflows wait")
+        }
+        return nil
+    }
+
+    func problem(in cancel: Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes, openCount: Int)
+        -> CommandProblem?
+    {
+        guard !cancel.workflowID.isEmpty else {
+            return CommandProblem(
+                cause: .badRequestCancelExternalWorkflowExecutionAttributes,
+                reason: "the request to cancel has no workflow id")
+        }
+        guard openCount < Self.outgoingCountMax else {
+            return CommandProblem(
+                cause: .pendingRequestCancelLimitExceeded,
+                reason: "\(openCount) messages to other workflows wait")
+        }
+        return nil
+    }
+
+    func send(
+        _ signal: Temporal.SignalExternalWorkflowExecutionCommandAttributes, _ completedID: Int64,
+        _ metadata: [UInt8], _ change: borrowing Change
+    ) {
+        let initiatedID = run.append(
+            .signalExternalWorkflowExecutionInitiatedEventAttributes(
+                Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes(
+                    workflowTaskCompletedEventID: completedID, namespace: run.namespace,
+                    workflowExecution: signal.execution, signalName: signal.signalName, input: signal.input,
+                    control: signal.control, childWorkflowOnly: signal.childWorkflowOnly, header: signal.header)),
+            change, userMetadata: metadata)
+        send(
+            OutgoingMessage(initiatedEventID: initiatedID, content: .signal(signal)))
+    }
+
+    func send(
+        _ cancel: Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes, _ completedID: Int64,
+        _ metadata: [UInt8], _ change: borrowing Change
+    ) {
+        let initiatedID = run.append(
+            .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(
+                Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes(
+                    workflowTaskCompletedEventID: completedID, namespace: run.namespace,
+                    workflowExecution: cancel.execution, control: cancel.control,
+                    childWorkflowOnly: cancel.childWorkflowOnly, reason: cancel.reason)),
+            change, userMetadata: metadata)
+        send(
+            OutgoingMessage(initiatedEventID: initiatedID, content: .cancel(cancel)))
+    }
+
+    /// Each wait is twice as long as the one before, so that many runs that wait for long cost few entries.
+    func postpone(_ change: borrowing Change) {
+        run.state.outboxWaitMilliseconds = min(max(50, 2 * run.state.outboxWaitMilliseconds), 10_000)
+        run.state.outboxMilliseconds = change.now + run.state.outboxWaitMilliseconds
+    }
+
+    /// All that the delivery of the message may look up.
+    func names(for message: OutgoingMessage.Content) -> [RunName] {
+        func names(_ execution: Temporal.WorkflowExecution?) -> [RunName] {
+            guard let execution else { return [] }
+            let newest = RunName.newest(run.state.namespace, UTF8Key(execution.workflowID))
+            return execution.runID.isEmpty ? [newest] : [newest, .runID(UTF8Key(execution.runID))]
+        }
+        return switch message {
+        case .startChild(let child): names(.init(workflowID: child.workflowID))
+        case .signal(let signal): names(signal.execution)
+        case .cancel(let cancel): names(cancel.execution)
+        case .childEnd(let end): [.index(end.run)]
+        case .parentClosed(let closed): names(closed.child)
+        case .loan(let loan):
+            names(.init(workflowID: loan.workflowID))
+                + (loan.step == .repay ? [.index(run.state.parent?.run ?? 0)] : [])
+        case .adoption(let adoption):
+            names(.init(workflowID: adoption.child.execution.workflowID, runID: adoption.runID))
+        case .completion(let completion): [completion.caller.name]
+        }
+    }
+
+    /// The receivers of the first messages, as far as one entry can deliver them: it starts one child at most.
+    func receivers(of messages: some Sequence<OutgoingMessage.Content>) -> [RunName] {
+        var (found, hasChild): ([RunName], Bool) = ([], false)
+        for message in messages.prefix(Deliveries.deliveryCountMax) {
+            if case .startChild = message {
+                if hasChild { break }
+                hasChild = true
+            }
+            found += names(for: message)
+        }
+        return found
+    }
+
+    var receiversOfEnd: [RunName] {
+        let callers = run.callbacks.callersOfEnd
+        guard run.state.parent != nil || !run.state.children.isEmpty else { return callers }
+        let children = run.state.children.lazy.filter {
+            $0.parentClosePolicy != .abandon && !$0.execution.runID.isEmpty
+        }
+        let lender =
+            !run.slot.isBorrowed
+            ? [] : names(for: .loan(.init(workflowID: run.state.parent?.execution.workflowID ?? "")))
+        // The children that end with it report to this run.
+        let family: [RunName] = [.index(run.id.index), .index(run.state.parent?.run ?? 0)]
+        return family + lender + callers
+            + receivers(of: children.map { .parentClosed(ParentClosed(child: $0.execution)) })
+    }
+
+    /// Says which functions the children are runs of that are about to begin.
+    func nameFunctions(_ functions: [ChildFunction]) {
+        guard !functions.isEmpty else { return }
+        for place in run.state.outbox.indices where run.state.outbox[place].function == nil {
+            guard case .startChild(let child)? = run.state.outbox[place].content,
+                child.taskQueue?.name == Execution.functionQueue
+            else { continue }
+            run.state.outbox[place].function = functions.first { $0.type == child.workflowType?.name }?.state
+        }
+    }
+}
+
+extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes {
+    var execution: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
+}
+
+extension OutgoingMessage {
+    var byteCount: Int { 200 + payloadByteCount }
+
+    private var payloadByteCount: Int {
+        switch content {
+        case .startChild(let child): child.input.count + child.header.count
+        case .signal(let signal): signal.input.count + signal.header.count
+        case .childEnd(let end): end.event.attributes?.payloadByteCount ?? 0
+        case .completion(let completion): completion.outcome?.content.count ?? 0
+        case .cancel, .parentClosed, .loan, .adoption, nil: 0
+        }
+    }
+}
+
+extension ExecutionState {
+    package var undeliveredMessages: [OutgoingMessage] { outbox }
+    var openChildren: [PendingChild] { children }
+}

@@ -1,0 +1,133 @@
+import RaftoralBase
+
+/// One feature's share of a run. The stored state of a run is one message, so a part is a view of it. The line `State:` of a part's
+/// comment lists the fields that it owns: only the folders of its feature may name them, which `make check` holds.
+///
+/// A part refuses what a caller gets wrong with an `ExecutionRejection`, and ignores what has lost a race. It keeps `invariant`
+/// for its own bugs.
+protocol RunPart {
+    /// The earliest time at which `advance` has work in a running run.
+    var deadline: Int64? { get }
+    /// Does the work of `deadline`, and so moves or ends that deadline.
+    func advance(_ change: inout Change)
+    /// The earliest time of work that adds no event, and that may continue after the end of the run.
+    var backgroundDeadline: Int64? { get }
+    func advanceBackground(to now: Int64)
+    /// The estimated size of the part's state.
+    var byteCount: Int { get }
+    /// The old events that the part reads. They stay in memory as long as the run does.
+    var neededEventIDs: [Int64] { get }
+    /// Derives what the part keeps beside the stored state.
+    func didLoad()
+    /// The run has come from the store, whose totals count it already.
+    func didFetch()
+    /// Updates the engine's totals and adds the part's effects, after each change of the run.
+    func didChange(in engine: ExecutionMachine, _ change: inout Change)
+    /// The history has its last event.
+    func didClose(_ change: borrowing Change)
+}
+
+extension RunPart {
+    var deadline: Int64? { nil }
+    func advance(_: inout Change) { invariantBroken("only a part with a deadline advances") }
+    var backgroundDeadline: Int64? { nil }
+    func advanceBackground(to _: Int64) {}
+    var byteCount: Int { 0 }
+    var neededEventIDs: [Int64] { [] }
+    func didLoad() {}
+    func didFetch() {}
+    func didChange(in _: ExecutionMachine, _: inout Change) {}
+    func didClose(_: borrowing Change) {}
+}
+
+/// Visits each part of a run. A closure cannot be generic, and would need existentials.
+protocol PartVisitor {
+    associatedtype Value
+    func visit(_ part: some RunPart, _ value: inout Value)
+}
+
+extension Execution {
+    /// Released logs rely on this order: it decides between deadlines of the same time, and orders messages and effects.
+    @inline(__always)
+    func visitParts<Visitor: PartVisitor>(_ visitor: Visitor, _ value: inout Visitor.Value) {
+        visitor.visit(children, &value)
+        visitor.visit(callbacks, &value)
+        visitor.visit(swift, &value)
+        visitor.visit(slot, &value)
+        visitor.visit(version, &value)
+        visitor.visit(workflowTask, &value)
+        visitor.visit(timers, &value)
+        visitor.visit(activities, &value)
+        visitor.visit(operations, &value)
+        visitor.visit(updates, &value)
+        visitor.visit(signals, &value)
+        visitor.visit(outbox, &value)
+        visitor.visit(pause, &value)
+        visitor.visit(trouble, &value)
+        visitor.visit(reset, &value)
+    }
+
+    @inline(__always)
+    func reduceParts<Visitor: PartVisitor>(_ initial: Visitor.Value, _ visitor: Visitor) -> Visitor.Value {
+        var value = initial
+        visitParts(visitor, &value)
+        return value
+    }
+}
+
+enum Parts {
+    struct Deadline: PartVisitor {
+        func visit(_ part: some RunPart, _ next: inout Int64) { next = min(next, part.deadline ?? .max) }
+    }
+
+    /// Advances the first part that has this deadline.
+    final class Advance: PartVisitor {
+        private(set) var due: Int64?
+
+        init(due: Int64) { self.due = due }
+
+        func visit(_ part: some RunPart, _ change: inout Change) {
+            guard due != nil, part.deadline == due else { return }
+            due = nil
+            part.advance(&change)
+        }
+    }
+
+    struct BackgroundDeadline: PartVisitor {
+        func visit(_ part: some RunPart, _ next: inout Int64) { next = min(next, part.backgroundDeadline ?? .max) }
+    }
+
+    struct AdvanceBackground: PartVisitor {
+        func visit(_ part: some RunPart, _ change: inout Change) { part.advanceBackground(to: change.now) }
+    }
+
+    struct ByteCount: PartVisitor {
+        func visit(_ part: some RunPart, _ count: inout Int) { count += part.byteCount }
+    }
+
+    struct NeededEvents: PartVisitor {
+        func visit(_ part: some RunPart, _ eventIDs: inout [Int64]) {
+            for id in part.neededEventIDs { eventIDs.append(id) }
+        }
+    }
+
+    struct Load: PartVisitor {
+        func visit(_ part: some RunPart, _: inout Void) { part.didLoad() }
+    }
+
+    struct Fetch: PartVisitor {
+        func visit(_ part: some RunPart, _: inout Void) { part.didFetch() }
+    }
+
+    struct DidChange: PartVisitor {
+        let engine: ExecutionMachine
+
+        func visit(_ part: some RunPart, _ change: inout Change) { part.didChange(in: engine, &change) }
+    }
+
+    struct Close: PartVisitor {
+        let change: Change
+
+        func visit(_ part: some RunPart, _: inout Void) { part.didClose(change) }
+    }
+}

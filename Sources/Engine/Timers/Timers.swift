@@ -1,0 +1,115 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+extension Execution { package var timers: TimerPart { TimerPart(run: self) } }
+
+/// The timers of a run. A timer is open until it fires or is cancelled.
+/// - State: `timers`, `timerMemory`.
+package struct TimerPart: RunPart {
+    package let run: Execution
+
+    package var open: PendingList<PendingTimer> { run.timerMemory }
+    package var isEmpty: Bool { run.timerMemory.isEmpty }
+    var byteCount: Int { run.timerMemory.byteCount }
+    var deadline: Int64? { run.timerMemory.firstDeadline?.milliseconds }
+
+    func didLoad() { (run.timerMemory, run.state.timers) = (PendingList(run.state.timers), []) }
+    func store(in state: inout ExecutionState) { if !isEmpty { state.timers = Array(open) } }
+    func didClose(_: borrowing Change) { run.timerMemory = PendingList() }
+
+    /// Fires all timers that have the first deadline.
+    func advance(_ change: inout Change) {
+        let due = deadline
+        while let first = run.timerMemory.firstDeadline, first.milliseconds == due {
+            let timer = run.timerMemory.remove(at: first.place)
+            run.record(
+                [.timerFiredEventAttributes(.init(timerID: timer.timerID, startedEventID: timer.startedEventID))],
+                &change)
+        }
+    }
+
+    /// Open timers of one run.
+    static let openTimerCountMax = 10_000
+
+    func start(
+        _ timer: Temporal.StartTimerCommandAttributes, _ completedID: Int64, _ metadata: [UInt8],
+        _ change: borrowing Change
+    ) {
+        let startedID = run.append(
+            .timerStartedEventAttributes(
+                Temporal.TimerStartedEventAttributes(
+                    timerID: timer.timerID, startToFireTimeout: timer.startToFireTimeout,
+                    workflowTaskCompletedEventID: completedID)),
+            change, userMetadata: metadata)
+        add(
+            PendingTimer(
+                timerID: timer.timerID, startedEventID: startedID,
+                fireMilliseconds: change.now + timer.startToFireTimeout.milliseconds))
+    }
+
+    func add(_ timer: PendingTimer) { run.timerMemory.append(timer) }
+
+    func remove(_ timer: PendingTimer) {
+        if let place = run.timerMemory.place(ofEvent: timer.startedEventID) { run.timerMemory.remove(at: place) }
+    }
+
+    func cancel(_ timerID: String, _ completedID: Int64, _ change: borrowing Change) {
+        var startedID: Int64 = 0
+        while let place = run.timerMemory.place(of: timerID, change.rules) {
+            let timer = run.timerMemory.remove(at: place)
+            if startedID == 0 { startedID = timer.startedEventID }
+        }
+        run.append(
+            .timerCanceledEventAttributes(
+                Temporal.TimerCanceledEventAttributes(
+                    timerID: timerID, startedEventID: startedID, workflowTaskCompletedEventID: completedID)),
+            change)
+    }
+
+    /// A timer that fired while the worker cancelled it has not fired.
+    func restore(cancelledBy commands: [Temporal.Command], _ change: borrowing Change) {
+        guard run.state.bufferedEvents.contains(where: { $0.attributes?.firedTimerID != nil }) else { return }
+        let cancelled = commands.compactMap(\.cancelledTimerID)
+        var kept: [Temporal.HistoryEvent] = []
+        for event in run.state.bufferedEvents {
+            guard case .timerFiredEventAttributes(let fired) = event.attributes,
+                cancelled.contains(where: { [rules = change.rules] in rules.isSame($0, fired.timerID) })
+            else {
+                kept.append(event)
+                continue
+            }
+            add(
+                PendingTimer(timerID: fired.timerID, startedEventID: fired.startedEventID, fireMilliseconds: change.now)
+            )
+        }
+        run.state.bufferedEvents = kept
+    }
+
+    /// The timer has fired while a worker had the workflow task.
+    func hasFired(_ timerID: String, _ rules: Rules) -> Bool {
+        run.state.bufferedEvents.contains { $0.attributes?.firedTimerID.map { rules.isSame($0, timerID) } ?? false }
+    }
+}
+
+extension ExecutionState {
+    /// Rebuilds the timers of a reset from an event before its point.
+    mutating func replayTimers(_ attributes: Temporal.HistoryEvent.Attributes, id: Int64, at milliseconds: Int64) {
+        switch attributes {
+        case .timerStartedEventAttributes(let timer):
+            timers.append(
+                PendingTimer(
+                    timerID: timer.timerID, startedEventID: id,
+                    fireMilliseconds: milliseconds + timer.startToFireTimeout.milliseconds))
+        case .timerFiredEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
+        case .timerCanceledEventAttributes(let end): timers.removeAll { $0.startedEventID == end.startedEventID }
+        default: return
+        }
+    }
+}
+
+extension PendingTimer: Pending {
+    public var id: String { timerID }
+    public var eventID: Int64 { startedEventID }
+    public var dueMilliseconds: Int64? { fireMilliseconds }
+    public var byteCount: Int { 60 }
+}

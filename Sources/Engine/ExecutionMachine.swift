@@ -115,7 +115,7 @@ public final class ExecutionMachine {
     func didChange(_ run: Execution, _ change: inout Change) {
         run.visitParts(Parts.DidChange(engine: self), &change)
         cache.didChange(run)
-        changedIndex = change.index
+        (changedIndex, run.changedIndex) = (change.index, change.index)
         change.effects.append(.changed(run.id.index))
         noteDeadline(of: run)
     }

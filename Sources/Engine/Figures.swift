@@ -5,6 +5,6 @@ extension ExecutionMachine {
         for component in components {
             if let problem = component.inconsistency(in: self) { return problem }
         }
-        return nil
+        return runInconsistency()
     }
 }

@@ -24,6 +24,8 @@ final class Bench {
         let context = ApplyContext(group: .firstWorkflows, index: index, timeMilliseconds: now)
         let (result, effects) = machine.apply(command, context, offers: offers)
         self.effects = effects
+        // The comparison reads the whole run, which the tests of limits make very large.
+        if index <= 100 { XCTAssertNil(machine.runInconsistency()) }
         return result
     }
 

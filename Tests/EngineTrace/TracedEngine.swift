@@ -73,6 +73,8 @@ package final class TracedEngine {
         var ofRuntimes: [Effect] = []
         machine.moveFunctionEffects(to: &ofRuntimes)
         outcome.effects += ofRuntimes.map { $0 as Any }
+        // No trace expects this line.
+        if let problem = machine.runInconsistency() { outcome.effects.append(problem) }
         return outcome
     }
 

@@ -24,6 +24,8 @@ public final class Execution {
     /// The number of events that the store has, or has been given.
     var storedEventCount: Int64 = 0
     var cached = RunCache.Entry()
+    /// The last entry that has changed the run since it came into memory.
+    var changedIndex: LogIndex = 0
     /// Below level 7: entries no longer find the run.
     package internal(set) var isForgotten = false
     /// Nil outside a machine, and when the namespace has been deleted before the run was fetched.

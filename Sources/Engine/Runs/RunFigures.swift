@@ -1,0 +1,46 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+// The engine updates its figures by increments. Tests and the simulator derive them again from the stored state, and compare.
+extension ExecutionMachine {
+    /// Describes a figure of the runs that is wrong after the last entry.
+    package func runInconsistency() -> String? {
+        for run in cache.unorderedRuns where run.changedIndex == changedIndex && changedIndex > 0 {
+            if let problem = run.inconsistency { return "run \(run.id): \(problem)" }
+        }
+        // The totals also count the runs that only the store has.
+        guard cache.isComplete else { return nil }
+        for namespace in namespaces.all {
+            var (running, slots, versions) = (0, SlotCounts(), [VersionUse: Int]())
+            for run in cache.unorderedRuns where run.space === namespace && (run.isRunning || run.state.keepsSlots) {
+                if run.isRunning { running += 1 }
+                for (slot, isOfRuns) in run.slot.counted { slots.add(1, to: slot, isOfRuns: isOfRuns) }
+                for use in run.version.storedVersionUses { versions.add(1, to: use) }
+            }
+            let problem =
+                difference("the running count", namespace.runningCount, running)
+                ?? difference("the slot count", namespace.slotCounts, slots)
+                ?? difference("the version count", namespace.deployments?.runCounts ?? [:], versions)
+            if let problem { return "namespace '\(namespace.name)': \(problem)" }
+        }
+        return nil
+    }
+}
+
+extension Execution {
+    /// Compares the run with what a node would make of it after a restart.
+    fileprivate var inconsistency: String? {
+        let loaded = Execution(id: id, state: wholeState)
+        (loaded.history, loaded.space) = (history, space)
+        loaded.refreshByteCount()
+        loaded.reduceParts((), Parts.Fetch())
+        return difference("the size", byteCount, loaded.byteCount)
+            ?? difference("the deadline", knownDeadline, loaded.wakeMilliseconds)
+            ?? difference("the slot", slot.charged, loaded.slot.charged)
+            ?? difference("the version", version.counted, loaded.version.counted)
+    }
+}
+
+private func difference<Figure: Equatable>(_ name: String, _ kept: Figure, _ derived: Figure) -> String? {
+    kept == derived ? nil : "\(name) is \(kept), but the state gives \(derived)"
+}

@@ -155,6 +155,7 @@ bench-growth: build ## millions of runs: memory, lists, retention (hours, 50 GiB
 check: deps ## import directions, dead files, words, public API, formatting, forbidden calls, generated code, documents, scripts
 	@python3 scripts/check_imports.py
 	@python3 -B scripts/check_sources.py
+	@python3 -B scripts/check_structure.py
 	@swift format lint --strict --recursive Sources Tests Examples Benchmarks/EchoServer Benchmarks/RaftBench Package.swift
 	@scripts/generate-proto.sh --check
 	@scripts/check-docs.sh

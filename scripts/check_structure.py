@@ -1,0 +1,75 @@
+"""Checks the structure of the Swift sources, and prints one line for each mistake.
+
+- A type has at most 1,300 lines over all its extensions. A limit for files does not bound a type that many files extend.
+- The fields that a `RunPart` lists after `State:` are named only in the two folders of its feature.
+- `Execution.visitParts` has every `RunPart`.
+
+Relies on the indentation of swift-format. Usage: check_structure.py [REPOSITORY]
+"""
+
+import re
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+
+from check_docs import line_of
+
+TYPE_LINE_COUNT_MAX = 1_300
+BLOCK = re.compile(r"^(?:[@\w()]+ )*?(?:class|struct|enum|actor|extension) ([\w.]+)[^\n]*(?<!})\n.*?^}", re.MULTILINE | re.DOTALL)
+PART = re.compile(r"^(?:/// - State: (.*)\n)?(?:\w+ )?struct (\w+): RunPart\b", re.MULTILINE)
+# Other modules do not know the state of a run, except the simulator, which checks it.
+MODULES = ("Engine", "Workflows", "Features", "Legacy", "Node")
+
+Sources = dict[Path, str]
+
+
+def large_types(sources: Sources) -> Iterator[str]:
+    counts: Counter[str] = Counter()
+    for text in sources.values():
+        for block in BLOCK.finditer(text):
+            counts[block[1]] += block[0].count("\n") + 1
+    for name, count in counts.items():
+        if count > TYPE_LINE_COUNT_MAX:
+            yield f"{name}: {count} lines in all extensions, at most {TYPE_LINE_COUNT_MAX} are allowed: split it into several types"
+
+
+def uses(fields: list[str], text: str) -> Iterator[tuple[int, str]]:
+    """Yields the line and the name of each use. Without the compiler, it knows a run's state by its name or its declared type."""
+    code, names = re.sub(r"//.*", "", text), "|".join(fields)
+    states = "|".join([r"\w*[sS]tate", "restored", *re.findall(r"(\w+)(?:: (?:inout )?| = (?:try\?? )?)ExecutionState\b", code)])
+    found = list(re.finditer(rf"(?:\b(?:{states})\??\.|(?<!var )\b(?=\w+Memory\b))({names})\b", code))
+    for block in BLOCK.finditer(code):
+        if block[1] == "ExecutionState":
+            found += re.compile(rf"(?<![.\w])(?:self\.)?({names})\b(?!:)").finditer(code, block.start(), block.end())
+    for use in found:
+        yield line_of(code, use.start()), use[1]
+
+
+def part_mistakes(sources: Sources) -> Iterator[str]:
+    visited = set(re.findall(r"visitor\.visit\((\w+), ", "".join(sources.values())))
+    for home, declaration in sources.items():
+        for listed, part in PART.findall(declaration):
+            feature, fields = home.parts[2], re.findall(r"`(\w+)`", listed)
+            if visited.isdisjoint(re.findall(rf"var (\w+): {part}\b", declaration)):
+                yield f"{home}: no run has {part}: add it to Execution.visitParts"
+            if not fields:
+                yield f"{home}: {part} names no fields: end its comment with a line '- State: `field`.'"
+                continue
+            for path, text in sources.items():
+                is_foreign = path.parts[1] in MODULES and path.parts[1:3] not in (("Engine", feature), ("Features", feature))
+                if is_foreign and any(field in text for field in fields):
+                    for line, field in uses(fields, text):
+                        yield f"{path}:{line}: '{field}' is the state of {part}: use a member of that part"
+
+
+def main(root: Path) -> int:
+    paths = [path.relative_to(root) for path in (root / "Sources").rglob("*.swift")]
+    sources = {path: (root / path).read_text() for path in paths if "Generated" not in path.parts}
+    mistakes = sorted({*large_types(sources), *part_mistakes(sources)})
+    sys.stderr.writelines(f"{mistake}\n" for mistake in mistakes)
+    return 1 if mistakes else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main(Path(*sys.argv[1:2])))

@@ -126,10 +126,11 @@ def test_nodes_with_different_zone_files_agree_and_take_the_latest_release(proce
 
         wait_for("the node leads", leads)
 
+    lead(first)
     create(Caller(first), "s", "TZ=Here 0 12 * * *")
     name = Caller(nodes[2]).start(cron_schedule="CRON_TZ=Here 0 12 * * *")
     times = {Caller(node)("DescribeWorkflowExecution", execution={"workflow_id": name}).workflow_execution_info.execution_time.seconds for node in nodes}
-    assert len(times) == 1 and times.pop() // HOUR % 24 in (3, 8)
+    assert len(times) == 1 and times.pop() // HOUR % 24 == 3
     lead(nodes[1])
     wait_for("the later release counts", lambda: [hour_of_last_time(Caller(node), "s") for node in nodes] == [8] * 3)
     lead(first)

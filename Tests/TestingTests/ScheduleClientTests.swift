@@ -36,8 +36,13 @@ final class ScheduleClientTests: XCTestCase {
             try await client.namespace("default").schedules.create("daily", Invoice.self, "Ada", at: .cron("@daily"))
             let listed = try await client.schedules.list()
             XCTAssertEqual(listed.map(\.id), ["daily"])
-            let elsewhere = try? await client.namespace("missing").schedules.list()
-            XCTAssertNil(elsewhere)
+            do {
+                _ = try await client.namespace("missing").schedules.list()
+                XCTFail("a namespace that does not exist has no list")
+            } catch WorkflowCallError.call(let status) {
+                XCTAssertEqual(status.code, .notFound)
+                XCTAssertTrue(status.message.contains("missing"), status.message)
+            }
             await client.close()
             await thread.end()
         }

@@ -62,14 +62,14 @@ EXCEPTIONS = {
         "ResetPointInfo.binary_checksum", "WorkflowTaskStartedEventAttributes.worker_version",
     ],
     "has no status, and is sent for a ramping version that has had no poll": ["WorkerDeploymentVersionSummary.drainage_info"],
-    "on a busy machine Temporal's server at times names the new version as the previous one": [
-        "SetWorkerDeploymentRampingVersionResponse.previous_*version",
-        "SetWorkerDeploymentCurrentVersionResponse.previous_deployment_version",
-    ],
     "runs are kept without a limit of time": ["ResetPointInfo.expire_time"],
     "the description of the run has these reset points": ["WorkflowExecutionStartedEventAttributes.prev_auto_reset_points"],
     "we serve the wait stage ADMITTED": ["UpdateWorkflowExecution: PERMISSION_DENIED"],
 }  # fmt: skip
+# On a busy machine Temporal's server at times names the new version as the previous one, or never finishes a change of routing.
+# Then a new server plays the scene again, alone. Our own play is never repeated.
+REFERENCE_RACE = re.compile(r"SetWorkerDeployment\w+VersionResponse\.previous_\w*version|does not answer as expected")
+REPLAY_COUNT = 2
 
 
 def is_excepted(subject):
@@ -82,6 +82,11 @@ def play(channel, name):
     return player.steps
 
 
+def reference_channel(processes):
+    attributes = ["--search-attribute", "KeyA=Keyword", "--search-attribute", "NumA=Int"]
+    return grpc.insecure_channel(development_server(processes, *attributes, *FEATURES))
+
+
 @pytest.fixture(scope="module")
 def plays(program, tmp_path_factory):
     """For each scene, futures of its steps on Temporal's server and on ours. The scenes run at once, so that their waits overlap."""
@@ -89,28 +94,38 @@ def plays(program, tmp_path_factory):
     with ThreadPoolExecutor(24) as executor:
         try:
             node = processes.node("--bootstrap")
-            reference = development_server(processes, "--search-attribute", "KeyA=Keyword", "--search-attribute", "NumA=Int", *FEATURES)
             types = {"KeyA": "INDEXED_VALUE_TYPE_KEYWORD", "NumA": "INDEXED_VALUE_TYPE_INT"}
             Player(node.wait_until_running().channel, "setup").call("AddSearchAttributes", search_attributes=types)
-            with grpc.insecure_channel(reference) as theirs:
+            with reference_channel(processes) as theirs:
                 yield {name: [executor.submit(play, channel, name) for channel in (theirs, node.channel)] for name in SCENES}
         finally:
             processes.end_all()
 
 
-@pytest.mark.parametrize("scene", SCENES)
-def test_a_client_misses_nothing_that_temporal_sends(plays, scene):
-    ours = plays[scene][1].result()
-    # On a busy machine it at times never finishes the change of a deployment's routing.
-    if "does not answer as expected" in str(problem := plays[scene][0].exception()):
-        pytest.skip(f"Temporal's server has stalled: {str(problem)[:200]}")
-    theirs = plays[scene][0].result()
-    found = [
+def problems(their_play, ours):
+    try:
+        theirs = their_play()
+    except AssertionError as error:
+        return [f"Temporal's server: {error}"]
+    return [
         f"call {number}, {their.method}: {subject} {description}"
         for number, (their, our) in enumerate(zip(theirs, ours, strict=True))
         for subject, description in differences(their, our)
         if not is_excepted(subject)
     ]
+
+
+@pytest.mark.parametrize("scene", SCENES)
+def test_a_client_misses_nothing_that_temporal_sends(plays, processes, scene):
+    def replay():
+        with reference_channel(processes) as channel:
+            return play(channel, scene)
+
+    ours = plays[scene][1].result()
+    found = problems(plays[scene][0].result, ours)
+    for _ in range(REPLAY_COUNT):
+        if found and all(map(REFERENCE_RACE.search, found)):
+            found = problems(replay, ours)
     assert not found, "\n".join(found)
 
 

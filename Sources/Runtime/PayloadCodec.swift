@@ -30,7 +30,7 @@ extension RunExecution {
     /// Nil: the run stalls.
     func decoded(_ stored: Payload, of owner: @autoclosure () -> String) -> Payload? {
         do { return try codec?.plain(stored) ?? stored } catch {
-            stall("the codec cannot decode \(owner()): \(describe(error))")
+            stall(.codec, " cannot decode \(owner()): \(describe(error))")
             return nil
         }
     }
@@ -54,7 +54,7 @@ extension RunExecution {
             default: return command
             }
         } catch {
-            stall("the codec cannot encode a value: \(describe(error))")
+            stall(.codec, " cannot encode a value: \(describe(error))")
             return nil
         }
     }

@@ -77,7 +77,7 @@ extension RunExecution {
                 return .settled
             }
             if case .positionConflict = refusal {
-                stall("determinism violation: \(refusal)")
+                stall(.nonDeterminism, ": \(refusal)")
             } else {
                 fail("\(refusal)")
             }

@@ -184,7 +184,8 @@ final class RunExecution {
                 return try claim(kind, key)
             }
             stall(
-                "determinism violation at position \(position): the history holds the \(record.kind) "
+                .nonDeterminism,
+                " at position \(position): the history holds the \(record.kind) "
                     + "\"\(record.key)\", the code asks for the \(kind) \"\(key)\"")
             throw CancellationError()
         }
@@ -255,10 +256,11 @@ final class RunExecution {
     func report(_ trouble: RunTrouble?, at position: UInt32) { runtime.onTrouble?(run, position, trouble) }
 
     /// Stops here until a human has looked: the code cannot continue from what is recorded.
-    func stall(_ reason: String) {
+    /// - Parameter rest: continues the text with which the cause begins the reason.
+    func stall(_ cause: StallCause, _ rest: String) {
         guard isRunning else { return }
         state = .concluding
-        let reason = runtime.bounded(reason)
+        let reason = runtime.bounded(cause.rawValue + rest)
         runtime.log(id, reason)
         propose(.stall(Command.Stall(run: id, epoch: epoch, reason: reason))) { $0.judge($1) }
         cancelTasks()
@@ -391,7 +393,8 @@ final class RunExecution {
     private func mayEnd() -> Bool {
         if let record = missed {
             stall(
-                "determinism violation at position \(record.position): the history holds the \(record.kind) "
+                .nonDeterminism,
+                " at position \(record.position): the history holds the \(record.kind) "
                     + "\"\(record.key)\", the code ends before it")
         }
         return isRunning

@@ -264,7 +264,8 @@ public class WorkflowContext: @unchecked Sendable {
             return try JSON.decode(Value.self, value)
         } catch {
             execution.stall(
-                "determinism violation at position \(position): the value recorded for the \(record.kind) "
+                .nonDeterminism,
+                " at position \(position): the value recorded for the \(record.kind) "
                     + "\"\(key)\" does not fit the code: \(JSON.explain(error))")
             throw CancellationError()
         }

@@ -1,3 +1,4 @@
+import RaftoralModel
 import RaftoralBase
 import RaftoralTemporalMessages
 
@@ -49,9 +50,8 @@ package struct Wait: Sendable {
         "is not registered with a worker", "no such function is exported by the workflow bundle",
     ]
 
-    /// The reason of a codec's failure ends with the user's own text, so its beginning decides.
     static func cause(ofStall reason: String) -> String {
-        reason.hasPrefix("the codec") ? codec : reason.has("determinism") ? nonDeterminism : ""
+        StallCause(reason: reason).map { $0 == .codec ? codec : nonDeterminism } ?? ""
     }
 
     static func cause(ofType type: String, _ message: String) -> String {

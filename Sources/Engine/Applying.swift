@@ -91,7 +91,7 @@ extension ExecutionMachine {
 
     /// Makes it the namespace of the entry. False: there is no such namespace.
     private func enter(_ name: String) -> Bool {
-        guard rules.readsStore, !name.isEmpty else { return true }
+        guard rules.hasNamespaces, !name.isEmpty else { return true }
         guard let namespace = namespaces[name] else { return false }
         scope = namespace
         return true

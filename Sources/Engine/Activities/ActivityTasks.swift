@@ -59,7 +59,7 @@ extension ActivityPart {
             guard let place = run.activityMemory.open.place(ofEvent: scheduledID), self[place].isWaiting else {
                 continue
             }
-            if change.rules.readsStore, !mayBeginEagerly(self[place]) { continue }
+            if change.rules.ordersAndLimitsTasks, !mayBeginEagerly(self[place]) { continue }
             guard run.version.takes(self[place], on: run.version.ofLastTask) else { continue }
             left -= fixedByteCount + run.history.slice(from: scheduledID, through: scheduledID).count
             if left < 0, change.rules.fillsAnswers { break }

@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 extension ExecutionMachine {
     /// Finds the running workflow, which a run id alone may name, too; or else the standalone activity.
     func run(ofActivity id: String, in execution: Temporal.WorkflowExecution) throws(ExecutionRejection) -> Execution {
-        guard rules.readsStore, execution.workflowID.isEmpty,
+        guard rules.hasStandaloneActivities, execution.workflowID.isEmpty,
             execution.runID.isEmpty || lookUp(workflowID: "", runID: execution.runID) == nil
         else { return try running(execution) }
         return try find(.activity, id: id, runID: execution.runID)

@@ -51,7 +51,7 @@ extension VersionPart {
 extension ExecutionMachine {
     /// The versioning of the run that the command begins. Refuses an override that no worker could obey.
     func versioning(for start: ExecutionCommand.Start) throws(ExecutionRejection) -> RunVersioning? {
-        guard start.parent != nil || !start.request.versioningOverride.isEmpty, rules.readsStore else { return nil }
+        guard start.parent != nil || !start.request.versioningOverride.isEmpty, rules.hasDeployments else { return nil }
         let queue = start.request.taskQueue?.name ?? ""
         let inherited = start.parent.flatMap { cache[$0.run] }?
             .version.inheritedVersioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)

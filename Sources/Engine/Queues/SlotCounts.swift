@@ -88,7 +88,7 @@ extension SlotPart {
 
     /// Nil: the attempt is not counted.
     func attemptSlot(for activity: PendingActivity, _ rules: Rules) throws(ExecutionRejection) -> Slot? {
-        guard rules.readsStore, let space = run.space else { return nil }
+        guard rules.ordersAndLimitsTasks, let space = run.space else { return nil }
         let slot = Slot(
             queue: activity.attributes.taskQueue?.name ?? "",
             key: run.priority(activity.attributes.priority).fairnessKey.text)

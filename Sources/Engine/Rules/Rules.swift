@@ -75,6 +75,15 @@ public struct Rules: Equatable, Sendable {
     /// Workflows call Nexus operations, and have completion callbacks.
     public var hasNexus: Bool { isLevel7 }
 
+    // MARK: - Level 7: features
+
+    /// An entry names its namespace.
+    package var hasNamespaces: Bool { isLevel7 }
+    /// Queues obey priorities, and count attempts for their limits.
+    var ordersAndLimitsTasks: Bool { isLevel7 }
+    package var hasDeployments: Bool { isLevel7 }
+    package var hasStandaloneActivities: Bool { isLevel7 }
+
     /// The command as a program of level 6 reads it.
     static func withoutNewFields(_ command: ExecutionCommand) -> ExecutionCommand {
         switch command {

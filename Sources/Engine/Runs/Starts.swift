@@ -150,7 +150,7 @@ package struct RunStarts {
         let timeout = start.request.workflowExecutionTimeout.milliseconds
         let mayBeEager =
             start.request.requestEagerExecution && delay == 0
-            && (!engine.rules.readsStore || TaskPriority(start.request.priority).mayBeEager)
+            && (!engine.rules.ordersAndLimitsTasks || TaskPriority(start.request.priority).mayBeEager)
             && engine.scope.settings(.admission, start.request.workflowType?.name ?? "") == nil
         var state = ExecutionState(
             runID: start.runID, request: start.request.kept, status: .running, startedMilliseconds: change.now,

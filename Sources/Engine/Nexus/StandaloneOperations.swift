@@ -129,15 +129,17 @@ extension ExecutionCommand.StartStandaloneOperation: EngineCommand {
         try engine.requireCapacity(change)
         var attributes = request.searchAttributes
         attributes?.clean(engine.searchAttributes, engine.rules)
-        // Lists find the operation, the endpoint and the service in the columns of the type, the queue and the root.
         var state = ExecutionState(
             runID: self.runID,
             request: .init(
                 workflowID: request.operationID, workflowType: .init(name: request.operation),
-                taskQueue: .init(name: request.endpoint), requestID: request.requestID, searchAttributes: attributes),
-            status: .running, startedMilliseconds: change.now, root: .init(workflowID: request.service),
+                requestID: request.requestID, searchAttributes: attributes),
+            status: .running, startedMilliseconds: change.now,
             executionMilliseconds: change.now)
         state.standalone = .operation(StandaloneOperation(identity: request.identity))
+        if engine.rules.repeatsOperationNames {
+            (state.request.taskQueue, state.root) = (.init(name: request.endpoint), .init(workflowID: request.service))
+        }
         return engine.update(engine.insert(state, change), &change) { run, change in
             run.operations.schedule(request.command, 0, request.userMetadata, links: request.links, change)
             return .started(run.id.index, runID: self.runID, isNew: true)
@@ -196,5 +198,15 @@ extension ExecutionCommand.DeleteStandaloneOperation: EngineCommand {
             run.state.isDeleted = true
             return .done
         }
+    }
+}
+
+extension ExecutionState {
+    /// The values of two columns of lists. For a standalone operation they hold the endpoint and the service.
+    package var listedColumns: (queue: String, root: Temporal.WorkflowExecution?) {
+        guard case .operation(let own) = standalone, let names = (operations.first ?? own.ended.first)?.scheduled else {
+            return (request.taskQueue?.name ?? "", root)
+        }
+        return (names.endpoint, .init(workflowID: names.service))
     }
 }

@@ -10,4 +10,6 @@ extension Rules {
     var cancelsOperationsAfterEnd: Bool { isLevel8 }
     /// An operation without a service or a name goes to its handler. Before: the workflow task failed without end.
     var takesUnnamedOperations: Bool { isLevel8 }
+    /// Below level 8, a standalone operation also stores its endpoint as its task queue, and its service as its root.
+    var repeatsOperationNames: Bool { !isLevel8 }
 }

@@ -109,12 +109,13 @@ package struct RunWriter {
 
     private static func lasting(_ state: ExecutionState) -> [StateValue] {
         func text(_ text: String?) -> StateValue { text.map { .text($0) } ?? .null }
+        let (queue, root) = state.listedColumns
         return [
             .integer(Int64(state.section)), .text(state.request.workflowID), .text(state.runID),
-            .text(state.request.workflowType?.name ?? ""), .text(state.request.taskQueue?.name ?? ""),
+            .text(state.request.workflowType?.name ?? ""), .text(queue),
             .integer(state.startedMilliseconds), .integer(state.executionMilliseconds),
             text(state.parent?.execution.workflowID),
-            text(state.parent?.execution.runID), text(state.root?.workflowID), text(state.root?.runID),
+            text(state.parent?.execution.runID), text(root?.workflowID), text(root?.runID),
             text(state.ownRequestID), .integer(0),
         ]
     }

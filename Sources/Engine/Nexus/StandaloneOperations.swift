@@ -188,6 +188,7 @@ extension ExecutionCommand.TerminateStandaloneOperation: EngineCommand {
 extension ExecutionCommand.DeleteStandaloneOperation: EngineCommand {
     static let requiredLevel = Version.rulesLevel
     var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
+    var isStoredAtOnce: Bool { true }
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

@@ -283,7 +283,7 @@ public final class ExecutionMachine {
         let timeout = run.request.workflowRunTimeout.milliseconds
         run.state.expiresMilliseconds = shorter(
             state.chainExpiresMilliseconds, timeout == 0 ? 0 : state.firstTaskMilliseconds + timeout)
-        if run.isFunction, rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
+        if run.isSwiftWorkflow, rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
         insert(run)
         return run
     }

@@ -188,7 +188,7 @@ package final class Workflows: GroupService {
     private func logFailure(of index: LogIndex) {
         guard let run = engine.cache[index] else { return }
         let limit = run.state.status == .terminated ? run.history.limitTermination : nil
-        guard limit != nil || (run.state.status == .failed || run.state.status == .timedOut) && !run.isFunction,
+        guard limit != nil || (run.state.status == .failed || run.state.status == .timedOut) && !run.isSwiftWorkflow,
             run.kind == .workflow,
             group.milliseconds &- run.state.closedMilliseconds < RunOwnership.recentFailureMilliseconds
         else { return }

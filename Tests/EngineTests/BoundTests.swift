@@ -145,8 +145,8 @@ final class BoundTests: XCTestCase {
             let (time, known) = (Int64(random.next() % 50), twin.randomElement(using: &random))
             // It grows and shrinks in turn, across the size at which it has an index.
             if let known, random.next() % 10 < (step / 300 % 2 == 0 ? 4 : 8) {
-                guard let place = list.place(of: known.timerID, rules),
-                    place == list.place(ofEvent: known.startedEventID),
+                guard let place = list.index(of: known.timerID, rules),
+                    place == list.index(ofEvent: known.startedEventID),
                     let other = twin.firstIndex(where: { $0.timerID == known.timerID })
                 else { return XCTFail("step \(step)") }
                 if random.next() % 3 == 0 {
@@ -154,7 +154,7 @@ final class BoundTests: XCTestCase {
                     twin[other].fireMilliseconds = time
                 } else {
                     XCTAssertEqual(list.remove(at: place).timerID, twin.remove(at: other).timerID)
-                    XCTAssertNil(list.place(of: known.timerID, rules))
+                    XCTAssertNil(list.index(of: known.timerID, rules))
                 }
             } else {
                 twin.append(PendingTimer(timerID: "t\(step)", startedEventID: step, fireMilliseconds: time))
@@ -162,7 +162,7 @@ final class BoundTests: XCTestCase {
             }
             XCTAssertEqual(list.map(\.startedEventID), twin.map(\.startedEventID))
             let first = twin.min { $0.fireMilliseconds < $1.fireMilliseconds }
-            XCTAssertEqual(list.firstDeadline.map { list[$0.place].timerID }, first?.timerID, "step \(step)")
+            XCTAssertEqual(list.firstDeadline.map { list[$0.index].timerID }, first?.timerID, "step \(step)")
         }
     }
 }

@@ -55,7 +55,7 @@ final class RandomCommands {
         case 30..<35: (command, namespace) = (aboutStandaloneActivity(), one("", "", "shop"))
         default:
             guard let run else { return .own(startFunction()) }
-            if run.isFunction, draw(8) > 0, run.activities.isEmpty || draw(2) == 0 { return .own(execute(run)) }
+            if run.isSwiftWorkflow, draw(8) > 0, run.activities.isEmpty || draw(2) == 0 { return .own(execute(run)) }
             command = work(on: run)
         }
         let offers = [false, true].filter { _ in draw(6) == 0 }.map {
@@ -193,7 +193,7 @@ final class RandomCommands {
                     .init(target: target, outcome: .failed, content: Temporal.Failure(message: "no").encoded())),
                 .heartbeat(.init(target: target, details: bytes)), .returnActivity(.init(token: token)))
         }
-        if run.isFunction { return .park(.init(run: index, eventCount: run.history.count - Int64(draw(3) / 2))) }
+        if run.isSwiftWorkflow { return .park(.init(run: index, eventCount: run.history.count - Int64(draw(3) / 2))) }
         guard let task = run.state.workflowTask else { return .signal(.init(request: signal(name(run)))) }
         guard task.startedIndex > 0 else {
             return .startWorkflowTask(.init(run: index, scheduledEventID: task.scheduledEventID, attempt: task.attempt))

@@ -33,16 +33,16 @@ package struct ActivityPart: RunPart {
     package func element(ofEvent eventID: Int64) -> PendingActivity? {
         run.activityMemory.open.element(ofEvent: eventID)
     }
-    subscript(place: Int) -> PendingActivity { run.activityMemory.open[place] }
-    func modify(_ place: Int, _ change: (inout PendingActivity) -> Void) {
-        run.activityMemory.open.modify(place, change)
+    subscript(index: Int) -> PendingActivity { run.activityMemory.open[index] }
+    func modify(_ index: Int, _ change: (inout PendingActivity) -> Void) {
+        run.activityMemory.open.modify(index, change)
     }
 
     func didLoad() { (run.activityMemory.open, run.state.activities) = (PendingList(run.state.activities), []) }
     func store(in state: inout ExecutionState) { if !isEmpty { state.activities = Array(open) } }
 
     func advance(_ change: inout Change) {
-        let hasAdvanced = run.activityMemory.open.firstDeadline.map { advance(at: $0.place, &change) }
+        let hasAdvanced = run.activityMemory.open.firstDeadline.map { advance(at: $0.index, &change) }
         invariant(hasAdvanced == true, "the first deadline of the activities is due")
     }
 
@@ -140,40 +140,40 @@ package struct ActivityPart: RunPart {
     func heartbeat(
         _ heartbeat: ExecutionCommand.Heartbeat, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try attemptIndex(heartbeat.target, change.rules)
-        guard fits(heartbeat.details, at: place, change) else {
-            fail(at: place, .ofServer("Heartbeat details exceed size limit."), &change)
+        let index = try attemptIndex(heartbeat.target, change.rules)
+        guard fits(heartbeat.details, at: index, change) else {
+            fail(at: index, .ofServer("Heartbeat details exceed size limit."), &change)
             return .heartbeat(isCancelRequested: true)
         }
-        modify(place) { [now = change.now, rules = change.rules] in
+        modify(index) { [now = change.now, rules = change.rules] in
             if $0.identity.isEmpty, rules.fillsAllFields { $0.identity = heartbeat.identity }
             $0.heartbeatDetails = heartbeat.details
             $0.heartbeatMilliseconds = now
         }
         if run.kind == .activity { run.standaloneActivity.countHeartbeat(at: change.now) }
         return .heartbeat(
-            isCancelRequested: self[place].cancelRequestedEventID > 0,
-            isPaused: self[place].pause != nil, isReset: self[place].isReset)
+            isCancelRequested: self[index].cancelRequestedEventID > 0,
+            isPaused: self[index].pause != nil, isReset: self[index].isReset)
     }
 
     func finish(
         _ end: ExecutionCommand.EndActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         // A failure that is reported twice must not use up the next attempt.
-        let place = try attemptIndex(end.target, change.rules, mayWait: end.outcome == .completed)
+        let index = try attemptIndex(end.target, change.rules, mayWait: end.outcome == .completed)
         guard end.content.count <= Validation.payloadByteCountMax else {
             let failure: Temporal.Failure =
                 end.outcome == .failed && change.rules.recordsDetails
                 ? .tooLarge(end.content, isRetryable: false)
                 : .ofServer("\(end.outcome == .completed ? "Complete result" : "Failure") exceeds size limit.")
-            fail(at: place, failure, &change)
+            fail(at: index, failure, &change)
             return .done
         }
-        let activity = self[place]
+        let activity = self[index]
         switch end.outcome {
         case .completed:
             close(
-                at: place,
+                at: index,
                 .activityTaskCompletedEventAttributes(
                     Temporal.ActivityTaskCompletedEventAttributes(
                         result: end.content, scheduledEventID: activity.scheduledEventID, identity: end.identity)),
@@ -185,20 +185,20 @@ package struct ActivityPart: RunPart {
                         + "to cancel itself")
             }
             close(
-                at: place,
+                at: index,
                 .activityTaskCanceledEventAttributes(
                     Temporal.ActivityTaskCanceledEventAttributes(
                         details: end.content, latestCancelRequestedEventID: activity.cancelRequestedEventID,
                         scheduledEventID: activity.scheduledEventID, identity: end.identity)),
                 &change)
         case .failed, .unrecognized:
-            if !end.heartbeatDetails.isEmpty, fits(end.heartbeatDetails, at: place, change) {
-                modify(place) { $0.heartbeatDetails = end.heartbeatDetails }
+            if !end.heartbeatDetails.isEmpty, fits(end.heartbeatDetails, at: index, change) {
+                modify(index) { $0.heartbeatDetails = end.heartbeatDetails }
             }
-            let retryState = retry(at: place, after: end.content, change)
+            let retryState = retry(at: index, after: end.content, change)
             guard retryState != .inProgress else { break }
             close(
-                at: place,
+                at: index,
                 .activityTaskFailedEventAttributes(
                     Temporal.ActivityTaskFailedEventAttributes(
                         failure: end.content, scheduledEventID: activity.scheduledEventID, identity: end.identity,
@@ -209,27 +209,27 @@ package struct ActivityPart: RunPart {
     }
 
     /// The next attempt gets heartbeat details in one answer with the input.
-    private func fits(_ details: [UInt8], at place: Int, _ change: borrowing Change) -> Bool {
-        let id = self[place].scheduledEventID
+    private func fits(_ details: [UInt8], at index: Int, _ change: borrowing Change) -> Bool {
+        let id = self[index].scheduledEventID
         let left = Validation.answerByteCountMax - run.history.slice(from: id, through: id).count
         return details.count <= min(left, Validation.payloadByteCountMax)
-            && run.hasRoom(for: details.count - self[place].heartbeatDetails.count, change)
+            && run.hasRoom(for: details.count - self[index].heartbeatDetails.count, change)
     }
 
     /// Fails the activity without a retry, which would do the work again and end in the same way.
-    private func fail(at place: Int, _ failure: Temporal.Failure, _ change: inout Change) {
+    private func fail(at index: Int, _ failure: Temporal.Failure, _ change: inout Change) {
         let failed = Temporal.ActivityTaskFailedEventAttributes(
-            failure: failure.encoded(), scheduledEventID: self[place].scheduledEventID,
-            identity: self[place].identity, retryState: .nonRetryableFailure)
-        close(at: place, .activityTaskFailedEventAttributes(failed), &change)
+            failure: failure.encoded(), scheduledEventID: self[index].scheduledEventID,
+            identity: self[index].identity, retryState: .nonRetryableFailure)
+        close(at: index, .activityTaskFailedEventAttributes(failed), &change)
     }
 
     /// Ends the activity. The event of its start enters the history now.
     func close(
-        at place: Int, _ end: Temporal.HistoryEvent.Attributes, _ change: inout Change
+        at index: Int, _ end: Temporal.HistoryEvent.Attributes, _ change: inout Change
     ) {
         if run.kind == .activity { return run.asActivity.finish(end, change) }
-        let activity = run.activityMemory.open.remove(at: place)
+        let activity = run.activityMemory.open.remove(at: index)
         withdraw(activity)
         run.slot.free(activity.slot)
         let start = Temporal.ActivityTaskStartedEventAttributes(
@@ -247,9 +247,9 @@ package struct ActivityPart: RunPart {
 
     /// Schedules the next attempt, or returns why there is none.
     private func retry(
-        at place: Int, after failure: [UInt8], _ change: borrowing Change
+        at index: Int, after failure: [UInt8], _ change: borrowing Change
     ) -> Temporal.RetryState {
-        var activity = self[place]
+        var activity = self[index]
         if activity.cancelRequestedEventID > 0 { return .cancelRequested }
         // A reset does not overrule the retry policy: an activity with one attempt still runs at most once.
         if activity.isReset { activity.attempt = 1 }
@@ -275,7 +275,7 @@ package struct ActivityPart: RunPart {
         activity.attemptMilliseconds = change.now + delay
         activity.endedMilliseconds = change.now
         activity.lastFailure = change.rules.boundsState ? Temporal.Failure.kept(failure) : failure
-        modify(place) { $0 = activity }
+        modify(index) { $0 = activity }
         return .inProgress
     }
 
@@ -289,11 +289,11 @@ package struct ActivityPart: RunPart {
                 Temporal.ActivityTaskCancelRequestedEventAttributes(
                     scheduledEventID: scheduledID, workflowTaskCompletedEventID: completedID)),
             change)
-        guard let place = run.activityMemory.open.place(ofEvent: scheduledID) else { return }
-        modify(place) { $0.cancelRequestedEventID = requestedID }
+        guard let index = run.activityMemory.open.index(ofEvent: scheduledID) else { return }
+        modify(index) { $0.cancelRequestedEventID = requestedID }
         // A worker that has it hears of it by its next heartbeat.
-        guard !self[place].isStarted else { return }
-        withdraw(run.activityMemory.open.remove(at: place))
+        guard !self[index].isStarted else { return }
+        withdraw(run.activityMemory.open.remove(at: index))
         run.buffer(
             .activityTaskCanceledEventAttributes(
                 Temporal.ActivityTaskCanceledEventAttributes(
@@ -305,11 +305,11 @@ package struct ActivityPart: RunPart {
     // MARK: - Time
 
     /// Does what is due for the activity. Returns false if nothing was.
-    func advance(at place: Int, _ change: inout Change) -> Bool {
-        let activity = self[place]
+    func advance(at index: Int, _ change: inout Change) -> Bool {
+        let activity = self[index]
         guard let (due, timeout) = activity.nextDeadline, due <= change.now else { return false }
         guard let timeout else {
-            modify(place) { $0.isQueued = true }
+            modify(index) { $0.isQueued = true }
             change.effects.append(.activityQueued(run.id.index, scheduledEventID: activity.scheduledEventID))
             return true
         }
@@ -322,7 +322,7 @@ package struct ActivityPart: RunPart {
         if timeout == .startToClose || timeout == .heartbeat {
             var kept = failure
             if isExact { kept.failureInfo = .timeoutFailureInfo(Temporal.TimeoutFailureInfo(timeoutType: timeout)) }
-            retryState = retry(at: place, after: kept.encoded(), change)
+            retryState = retry(at: index, after: kept.encoded(), change)
             if retryState == .inProgress { return true }
             // An attempt that begins at once has the same deadline as the whole activity, if only that was given.
             if retryState == .timeout || isExact && activity.closeDeadlineMilliseconds == due {
@@ -341,7 +341,7 @@ package struct ActivityPart: RunPart {
             failure.cause = activity.lastFailure
         }
         close(
-            at: place,
+            at: index,
             .activityTaskTimedOutEventAttributes(
                 Temporal.ActivityTaskTimedOutEventAttributes(
                     failure: failure.encoded(), scheduledEventID: activity.scheduledEventID, retryState: retryState)),
@@ -351,7 +351,7 @@ package struct ActivityPart: RunPart {
 
     /// A worker may cancel an activity that is open, or whose end it has not seen yet.
     func isCancellable(_ scheduledEventID: Int64, schedulesMore: Bool) -> Bool {
-        run.activityMemory.open.place(ofEvent: scheduledEventID) != nil
+        run.activityMemory.open.index(ofEvent: scheduledEventID) != nil
             || run.state.bufferedEvents.contains { $0.attributes?.endedActivity == scheduledEventID }
             // Scheduled by the same completion: its id is known by counting.
             || schedulesMore && scheduledEventID > run.history.count

@@ -45,23 +45,23 @@ extension ActivityPart {
     }
 
     private func activityIndex(of activityID: String, _ rules: Rules) throws(ExecutionRejection) -> Int {
-        guard let place = run.activityMemory.open.place(of: activityID, rules) else {
+        guard let index = run.activityMemory.open.index(of: activityID, rules) else {
             throw .notFound("the workflow has no open activity '\(activityID)'")
         }
-        return place
+        return index
     }
 
     /// No further attempt begins. One that is under way hears of it by its next heartbeat.
     func pause(
         _ request: Temporal.PauseActivityExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try activityIndex(of: request.activityID, change.rules)
-        guard self[place].pause == nil else { return .done }
-        withdraw(self[place])
+        let index = try activityIndex(of: request.activityID, change.rules)
+        guard self[index].pause == nil else { return .done }
+        withdraw(self[index])
         let pause = ActivityPause(
             milliseconds: change.now, identity: request.identity, reason: request.reason,
             keepsDeadline: run.kind == .activity)
-        modify(place) {
+        modify(index) {
             $0.pause = pause
             if !$0.isStarted { $0.isQueued = false }
         }
@@ -71,14 +71,14 @@ extension ActivityPart {
     func unpause(
         _ unpause: ExecutionCommand.UnpauseActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try activityIndex(of: unpause.request.activityID, change.rules)
-        guard self[place].pause != nil else { return .done }
-        modify(place) {
+        let index = try activityIndex(of: unpause.request.activityID, change.rules)
+        guard self[index].pause != nil else { return .done }
+        modify(index) {
             $0.pause = nil
             if unpause.resetsAttempts { $0.attempt = 1 }
             if unpause.resetsHeartbeat { $0.heartbeatDetails = [] }
         }
-        beginAttempt(place, within: unpause.request.jitter, &change)
+        beginAttempt(index, within: unpause.request.jitter, &change)
         return .done
     }
 
@@ -86,9 +86,9 @@ extension ActivityPart {
     func reset(
         _ request: Temporal.ResetActivityExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try activityIndex(of: request.activityID, change.rules)
-        if request.restoreOriginalOptions { restoreOptions(place) }
-        modify(place) {
+        let index = try activityIndex(of: request.activityID, change.rules)
+        if request.restoreOriginalOptions { restoreOptions(index) }
+        modify(index) {
             if request.resetHeartbeat { $0.heartbeatDetails = [] }
             if !request.keepPaused { $0.pause = nil }
             if $0.isStarted {
@@ -98,29 +98,29 @@ extension ActivityPart {
                 $0.attempt = 1
             }
         }
-        beginAttempt(place, within: request.jitter, &change)
+        beginAttempt(index, within: request.jitter, &change)
         return .done
     }
 
     /// Queues the next attempt now or at a random time within `jitter`, unless one is under way or the activity is paused.
-    private func beginAttempt(_ place: Int, within jitter: Temporal.Duration?, _ change: inout Change) {
-        guard !self[place].isStarted, self[place].pause == nil else { return }
+    private func beginAttempt(_ index: Int, within jitter: Temporal.Duration?, _ change: inout Change) {
+        guard !self[index].isStarted, self[index].pause == nil else { return }
         var delay: Int64 = 0
         if change.rules.obeysAllFields, jitter.milliseconds > 0 {
             delay = 1 + Int64(StableHash(seed: change.entropy).mixed % UInt64(jitter.milliseconds))
-            withdraw(self[place])
+            withdraw(self[index])
         }
         // No operator's command brings an activity forward whose start is delayed.
         if run.kind == .activity, run.state.executionMilliseconds > change.now {
             delay += run.state.executionMilliseconds - change.now
         }
-        modify(place) { [now = change.now] in
+        modify(index) { [now = change.now] in
             $0.attemptMilliseconds = now + delay
             $0.isQueued = delay == 0
         }
         // The activity may have timed out during a pause.
-        if advance(at: place, &change) || delay > 0 { return }
-        change.effects.append(.activityQueued(run.id.index, scheduledEventID: self[place].scheduledEventID))
+        if advance(at: index, &change) || delay > 0 { return }
+        change.effects.append(.activityQueued(run.id.index, scheduledEventID: self[index].scheduledEventID))
     }
 
     // MARK: - Options
@@ -128,11 +128,11 @@ extension ActivityPart {
     func changeOptions(
         _ request: Temporal.UpdateActivityExecutionOptionsRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try activityIndex(of: request.activityID, change.rules)
-        let before = self[place].backoff
-        if request.restoreOriginal { restoreOptions(place) }
+        let index = try activityIndex(of: request.activityID, change.rules)
+        let before = self[index].backoff
+        if request.restoreOriginal { restoreOptions(index) }
         let asked = request.activityOptions ?? Temporal.ActivityOptions()
-        var attributes = self[place].attributes
+        var attributes = self[index].attributes
         for path in request.updateMask?.paths ?? [] {
             guard
                 attributes.take(path, from: asked)
@@ -151,26 +151,26 @@ extension ActivityPart {
         attributes.fillTimeouts(runTimeout: timeoutMax(change.rules))
         attributes.retryPolicy = attributes.retryPolicy?.filled
         if !change.rules.fillsAllFields, attributes.priority == [] { attributes.priority = nil }
-        let addedByteCount = attributes.optionByteCount - Int(self[place].optionByteCount)
+        let addedByteCount = attributes.optionByteCount - Int(self[index].optionByteCount)
         guard run.hasRoom(for: addedByteCount, change) else {
             throw .invalid(
                 "the open activities of the workflow would take more than \(Execution.openByteCountMax) bytes")
         }
-        modify(place) { [isCounted = change.rules.boundsState] in
+        modify(index) { [isCounted = change.rules.boundsState] in
             $0.attributes = attributes
             if isCounted { $0.optionByteCount = Int64(attributes.optionByteCount) }
         }
-        let activity = self[place]
+        let activity = self[index]
         if !activity.isQueued, activity.attempt > 1, activity.backoff != before {
             let due = activity.endedMilliseconds + activity.backoff
-            modify(place) { [now = change.now] in $0.attemptMilliseconds = max(due, now) }
+            modify(index) { [now = change.now] in $0.attemptMilliseconds = max(due, now) }
         }
         // The attempt may belong to another task queue now.
-        if self[place].isQueued, !self[place].isStarted {
+        if self[index].isQueued, !self[index].isStarted {
             change.effects.append(
-                .activityQueued(run.id.index, scheduledEventID: self[place].scheduledEventID))
+                .activityQueued(run.id.index, scheduledEventID: self[index].scheduledEventID))
         }
-        return .options(answeredOptions(of: self[place], change.rules))
+        return .options(answeredOptions(of: self[index], change.rules))
     }
 
     func answeredOptions(of activity: PendingActivity, _ rules: Rules) -> Temporal.ActivityOptions {
@@ -184,24 +184,24 @@ extension ActivityPart {
         return options
     }
 
-    private func restoreOptions(_ place: Int) {
+    private func restoreOptions(_ index: Int) {
         guard
             case .activityTaskScheduledEventAttributes(let scheduled)? =
-                run.history.event(self[place].scheduledEventID)?.attributes
+                run.history.event(self[index].scheduledEventID)?.attributes
         else { return }
         var original = scheduled.command
         // The event does not tell an empty priority from none.
-        if original.priority == nil, self[place].attributes.priority == [] { original.priority = [] }
-        modify(place) { $0.attributes = original }
+        if original.priority == nil, self[index].attributes.priority == [] { original.priority = [] }
+        modify(index) { $0.attributes = original }
     }
 
     // MARK: - A paused run
 
     func hold() {
         for eventID in run.activityMemory.open.map(\.scheduledEventID) {
-            guard let place = run.activityMemory.open.place(ofEvent: eventID) else { continue }
-            withdraw(self[place])
-            modify(place) { $0.isHeld = true }
+            guard let index = run.activityMemory.open.index(ofEvent: eventID) else { continue }
+            withdraw(self[index])
+            modify(index) { $0.isHeld = true }
         }
     }
 
@@ -211,12 +211,12 @@ extension ActivityPart {
 
     /// The pause does not count for the schedule-to-start timeout. It does for schedule-to-close, which may have run out.
     private func release(activity eventID: Int64, _ change: inout Change) {
-        guard let place = run.activityMemory.open.place(ofEvent: eventID) else { return }
-        modify(place) { [now = change.now] in
+        guard let index = run.activityMemory.open.index(ofEvent: eventID) else { return }
+        modify(index) { [now = change.now] in
             $0.isHeld = false
             if !$0.isStarted { $0.attemptMilliseconds = max($0.attemptMilliseconds, now) }
         }
-        if !advance(at: place, &change), self[place].isWaiting {
+        if !advance(at: index, &change), self[index].isWaiting {
             change.effects.append(.activityQueued(run.id.index, scheduledEventID: eventID))
         }
     }

@@ -25,8 +25,8 @@ extension StandaloneActivityRun {
             last = .workflowExecutionCanceledEventAttributes(.init(details: end.details))
         default: invariantBroken("the event ends an activity")
         }
-        guard let place = try? openIndex() else { invariantBroken("a running activity has its attempt") }
-        run.activities.modify(place) { [now = change.now] in
+        guard let index = try? openIndex() else { invariantBroken("a running activity has its attempt") }
+        run.activities.modify(index) { [now = change.now] in
             if let reporter, !reporter.isEmpty { $0.identity = reporter }
             if reporter != nil, $0.startedMilliseconds == 0 { $0.startedMilliseconds = now }
             if reporter != nil || $0.isStarted { $0.endedMilliseconds = now }
@@ -65,14 +65,14 @@ extension ExecutionCommand.CancelStandaloneActivity: EngineCommand {
         let run = try engine.find(.activity, id: request.activityID, runID: request.runID)
         let earlier = run.standaloneActivity.cancellation
         if !request.requestID.isEmpty, earlier?.requestID.isExactly(request.requestID) == true { return .done }
-        let place = try run.asActivity.openIndex()
+        let index = try run.asActivity.openIndex()
         if let earlier { throw .precondition("cancellation already requested with request ID \(earlier.requestID)") }
         return engine.update(run, &change) { run, change in
             run.standaloneActivity.cancellation = .init(
                 requestID: request.requestID, identity: request.identity, reason: request.reason)
-            run.activities.modify(place) { $0.cancelRequestedEventID = $0.scheduledEventID }
+            run.activities.modify(index) { $0.cancelRequestedEventID = $0.scheduledEventID }
             // A worker that has it hears of it by its next heartbeat.
-            guard !run.activities[place].isStarted else { return .done }
+            guard !run.activities[index].isStarted else { return .done }
             var reason = Temporal.Payload(text: request.reason, type: "")
             reason.metadata["type"] = nil
             let details = Temporal.Payloads(payloads: [reason]).encoded()

@@ -6,9 +6,9 @@ extension ActivityPart {
     func handOut(
         _ start: ExecutionCommand.StartActivity, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        guard let place = run.activityMemory.open.place(ofEvent: start.scheduledEventID), self[place].isWaiting,
-            self[place].attempt == start.attempt, run.version.takes(self[place], on: WorkerVersion(start.version)),
-            start.taskQueue.isEmpty || start.taskQueue.isExactly(self[place].attributes.taskQueue?.name ?? "")
+        guard let index = run.activityMemory.open.index(ofEvent: start.scheduledEventID), self[index].isWaiting,
+            self[index].attempt == start.attempt, run.version.takes(self[index], on: WorkerVersion(start.version)),
+            start.taskQueue.isEmpty || start.taskQueue.isExactly(self[index].attributes.taskQueue?.name ?? "")
         else { throw .notFound("the activity task is gone") }
         if run.version.mustMove(before: WorkerVersion(start.version)) {
             run.version.move(to: WorkerVersion(start.version), &change)
@@ -16,18 +16,18 @@ extension ActivityPart {
         }
         return .task(
             try handOut(
-                activity: place, to: WorkerVersion(start.version), identity: start.identity, requestID: start.requestID,
+                activity: index, to: WorkerVersion(start.version), identity: start.identity, requestID: start.requestID,
                 change))
     }
 
     private func handOut(
-        activity place: Int, to worker: WorkerVersion, identity: String, requestID: String, _ change: borrowing Change
+        activity index: Int, to worker: WorkerVersion, identity: String, requestID: String, _ change: borrowing Change
     ) throws(ExecutionRejection) -> TaskToken {
-        invariant(self[place].isWaiting, "only an attempt that waits goes to a worker")
+        invariant(self[index].isWaiting, "only an attempt that waits goes to a worker")
         let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
-        let slot = try run.slot.attemptSlot(for: self[place], change.rules)
+        let slot = try run.slot.attemptSlot(for: self[index], change.rules)
         if let slot { run.space?.slotCounts.add(1, to: slot, isOfRuns: false) }
-        modify(place) {
+        modify(index) {
             $0.slot = slot
             $0.startedIndex = entry
             $0.startedMilliseconds = now
@@ -37,10 +37,10 @@ extension ActivityPart {
             $0.requestID = requestID
         }
         if run.version.mayBeVersioned, change.rules.countsBusyVersions {
-            modify(place) { $0.version = worker.text }
+            modify(index) { $0.version = worker.text }
             run.version.didHandOutActivity(to: worker)
         }
-        return run.token(of: self[place])
+        return run.token(of: self[index])
     }
 
     /// The worker that scheduled them begins with them at once, as far as they fit into its answer.
@@ -56,15 +56,15 @@ extension ActivityPart {
             + run.request.priority.count
         var tokens: [TaskToken] = []
         for scheduledID in scheduledIDs {
-            guard let place = run.activityMemory.open.place(ofEvent: scheduledID), self[place].isWaiting else {
+            guard let index = run.activityMemory.open.index(ofEvent: scheduledID), self[index].isWaiting else {
                 continue
             }
-            if change.rules.ordersAndLimitsTasks, !mayBeginEagerly(self[place]) { continue }
-            guard run.version.takes(self[place], on: run.version.ofLastTask) else { continue }
+            if change.rules.ordersAndLimitsTasks, !mayBeginEagerly(self[index]) { continue }
+            guard run.version.takes(self[index], on: run.version.ofLastTask) else { continue }
             left -= fixedByteCount + run.history.slice(from: scheduledID, through: scheduledID).count
             if left < 0, change.rules.fillsAnswers { break }
             if let token = try? handOut(
-                activity: place, to: run.version.ofLastTask, identity: identity, requestID: "\(change.index)", change)
+                activity: index, to: run.version.ofLastTask, identity: identity, requestID: "\(change.index)", change)
             {
                 tokens.append(token)
             }
@@ -82,20 +82,20 @@ extension ActivityPart {
     }
 
     func takeBack(_ token: TaskToken, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        let place = try attemptIndex(ActivityTarget(token: token), change.rules)
-        run.slot.free(self[place].slot)
-        modify(place) { ($0.startedIndex, $0.slot) = (0, nil) }
-        let requestedID = self[place].cancelRequestedEventID
+        let index = try attemptIndex(ActivityTarget(token: token), change.rules)
+        run.slot.free(self[index].slot)
+        modify(index) { ($0.startedIndex, $0.slot) = (0, nil) }
+        let requestedID = self[index].cancelRequestedEventID
         if requestedID > 0 {
             close(
-                at: place,
+                at: index,
                 .activityTaskCanceledEventAttributes(
                     Temporal.ActivityTaskCanceledEventAttributes(
                         latestCancelRequestedEventID: requestedID, scheduledEventID: token.scheduledEventID)), &change)
             return .done
         }
-        if self[place].pause != nil, change.rules.pausesReturnedAttempts {
-            modify(place) { $0.isQueued = false }
+        if self[index].pause != nil, change.rules.pausesReturnedAttempts {
+            modify(index) { $0.isQueued = false }
             return .done
         }
         change.effects.append(.activityQueued(run.id.index, scheduledEventID: token.scheduledEventID))
@@ -106,31 +106,31 @@ extension ActivityPart {
     /// - Parameter mayWait: whether it counts when no attempt is under way.
     func attemptIndex(_ target: ActivityTarget, _ rules: Rules, mayWait: Bool = false) throws(ExecutionRejection) -> Int
     {
-        let place = target.token.map(activityIndex(of:)) ?? run.activityMemory.open.place(of: target.activityID, rules)
-        guard let place, mayWait || self[place].isStarted else {
+        let index = target.token.map(activityIndex(of:)) ?? run.activityMemory.open.index(of: target.activityID, rules)
+        guard let index, mayWait || self[index].isStarted else {
             throw .notFound("invalid activityID or activity already timed out or completed")
         }
-        return place
+        return index
     }
 
     /// Issues a new token for an attempt that never reached its worker. The old token is void from now on.
     func reclaim(_ token: TaskToken, _ change: borrowing Change) throws(ExecutionRejection) -> TaskToken {
         let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
-        let place = try attemptIndex(ActivityTarget(token: token), change.rules)
-        modify(place) {
+        let index = try attemptIndex(ActivityTarget(token: token), change.rules)
+        modify(index) {
             ($0.startedIndex, $0.startedMilliseconds, $0.heartbeatMilliseconds, $0.tokenCheck) = (
                 entry, now, now, check
             )
         }
-        return run.token(of: self[place])
+        return run.token(of: self[index])
     }
 
     /// The index of the activity whose attempt has this token.
     func activityIndex(of token: TaskToken) -> Int? {
-        guard token.startedIndex > 0, let place = run.activityMemory.open.place(ofEvent: token.scheduledEventID) else {
+        guard token.startedIndex > 0, let index = run.activityMemory.open.index(ofEvent: token.scheduledEventID) else {
             return nil
         }
-        return token.isSame(as: run.token(of: self[place])) ? place : nil
+        return token.isSame(as: run.token(of: self[index])) ? index : nil
     }
 
     /// Queues the waiting attempts again, because their version or priority has changed.

@@ -34,8 +34,8 @@ extension ActivityPart {
     /// A deleted run stays as long as its attempts linger. Only a limit is worth that for a silent one.
     func shortenLingering(_ change: borrowing Change) {
         let latest = change.now + Self.lingeringMillisecondsMax
-        for (place, attempt) in run.state.lingeringAttempts.enumerated() where !isLimited(attempt.slot) {
-            run.state.lingeringAttempts[place].dueMilliseconds = min(attempt.dueMilliseconds, latest)
+        for (index, attempt) in run.state.lingeringAttempts.enumerated() where !isLimited(attempt.slot) {
+            run.state.lingeringAttempts[index].dueMilliseconds = min(attempt.dueMilliseconds, latest)
         }
     }
 
@@ -59,12 +59,12 @@ extension ExecutionMachine {
             target.token?.isSame(as: attempt.token) ?? attempt.activityID.isExactly(target.activityID)
         }
         guard rules.keepsLingeringAttempts, let run = Target(target).name(in: scope.number).flatMap(lookUp),
-            run.space === scope, let place = run.state.lingeringAttempts.firstIndex(where: isMeant)
+            run.space === scope, let index = run.state.lingeringAttempts.firstIndex(where: isMeant)
         else { return false }
         update(run, &change) { run, change in
-            let attempt = run.state.lingeringAttempts[place]
+            let attempt = run.state.lingeringAttempts[index]
             let timeout = attempt.heartbeatTimeoutMilliseconds
-            run.state.lingeringAttempts[place].dueMilliseconds = min(
+            run.state.lingeringAttempts[index].dueMilliseconds = min(
                 attempt.expiresMilliseconds,
                 change.now + (timeout > 0 ? timeout : ActivityPart.lingeringMillisecondsMax))
             if hasEnded { run.activities.endLingering(where: isMeant) }

@@ -111,8 +111,8 @@ extension ExecutionState {
                     scheduledEventID: id, attributes: scheduled.command, attempt: 1, scheduledMilliseconds: now,
                     attemptMilliseconds: now))
         case .activityTaskCancelRequestedEventAttributes(let cancel):
-            for place in activities.indices where activities[place].scheduledEventID == cancel.scheduledEventID {
-                activities[place].cancelRequestedEventID = id
+            for index in activities.indices where activities[index].scheduledEventID == cancel.scheduledEventID {
+                activities[index].cancelRequestedEventID = id
             }
         default: if let ended = attributes.endedActivity { activities.removeAll { $0.scheduledEventID == ended } }
         }

@@ -26,7 +26,7 @@ extension ActivityControl {
 extension ActivityPart {
     /// Returns nil if the command is new.
     func answer(toRepeated control: ActivityControl, _ rules: Rules) -> ExecutionResult? {
-        let open = run.activityMemory.open.place(of: control.names.activityID, rules).map {
+        let open = run.activityMemory.open.index(of: control.names.activityID, rules).map {
             run.activityMemory.open[$0]
         }
         // Only a standalone activity gets commands after its end.
@@ -39,8 +39,8 @@ extension ActivityPart {
 
     func remember(_ control: ActivityControl, _ rules: Rules) {
         guard rules.remembersControls, let fingerprint = control.fingerprint else { return }
-        if let place = run.activityMemory.open.place(of: control.names.activityID, rules) {
-            modify(place) { $0.remember(fingerprint) }
+        if let index = run.activityMemory.open.index(of: control.names.activityID, rules) {
+            modify(index) { $0.remember(fingerprint) }
         } else if run.kind == .activity, !run.state.abandonedActivities.isEmpty {
             run.state.abandonedActivities[0].remember(fingerprint)
         }

@@ -21,10 +21,10 @@ package struct StandaloneActivityRun {
 
     /// The index of the run's only activity.
     func openIndex() throws(ExecutionRejection) -> Int {
-        guard let place = run.activityMemory.open.place(ofEvent: 1) else {
+        guard let index = run.activityMemory.open.index(ofEvent: 1) else {
             throw .precondition("activity '\(run.request.workflowID)' is in terminal state \(run.state.status)")
         }
-        return place
+        return index
     }
 
     /// Unlike within a workflow, a command that does not fit the state of the activity is refused.
@@ -34,15 +34,15 @@ package struct StandaloneActivityRun {
         // Protocol level 7 keeps one request id, and none of a change of options.
         let requestID = if case .options = control { "" } else { control.names.requestID }
         if run.standaloneActivity.isLastControl(requestID) { return .done }
-        let place = try openIndex()
-        let (activity, name) = (run.activities[place], "activity '\(run.request.workflowID)'")
+        let index = try openIndex()
+        let (activity, name) = (run.activities[index], "activity '\(run.request.workflowID)'")
         switch control {
-        case .options(let request): return try changeStandaloneOptions(request, place, &change)
+        case .options(let request): return try changeStandaloneOptions(request, index, &change)
         case _ where activity.cancelRequestedEventID > 0: throw .precondition("\(name) has a pending cancellation")
         case .pause where activity.pause != nil: throw .precondition("\(name) is paused already")
         case .unpause where activity.pause == nil: throw .precondition("\(name) is not paused")
         case .reset(let request) where request.restoreOriginalOptions:
-            delay(place, by: run.standaloneActivity.firstDelayMilliseconds, change)
+            delay(index, by: run.standaloneActivity.firstDelayMilliseconds, change)
         default: break
         }
         let result = try run.activities.apply(control, &change)
@@ -52,7 +52,7 @@ package struct StandaloneActivityRun {
     }
 
     private func changeStandaloneOptions(
-        _ asked: Temporal.UpdateActivityExecutionOptionsRequest, _ place: Int, _ change: inout Change
+        _ asked: Temporal.UpdateActivityExecutionOptionsRequest, _ index: Int, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         var others = asked
         others.updateMask?.paths.removeAll { $0 == "start_delay" || $0 == "startDelay" }
@@ -60,27 +60,27 @@ package struct StandaloneActivityRun {
         if others.updateMask?.paths.count != asked.updateMask?.paths.count {
             let span = asked.activityOptions?.startDelay
             if let reason = Validation.duration(span, "StartDelay") { throw .invalid(reason) }
-            guard run.activities[place].startedMilliseconds == 0 else {
+            guard run.activities[index].startedMilliseconds == 0 else {
                 throw .precondition("cannot update start_delay: the first activity attempt has already been dispatched")
             }
             milliseconds = span.milliseconds
         }
         defer { followQueue() }
         _ = try run.activities.changeOptions(others, &change)
-        if let milliseconds { delay(place, by: milliseconds, change) }
-        return .options(run.activities.answeredOptions(of: run.activities[place], change.rules))
+        if let milliseconds { delay(index, by: milliseconds, change) }
+        return .options(run.activities.answeredOptions(of: run.activities[index], change.rules))
     }
 
     /// Sets the start delay, which counts from the start. It has no effect once an attempt has begun.
-    private func delay(_ place: Int, by milliseconds: Int64, _ change: borrowing Change) {
+    private func delay(_ index: Int, by milliseconds: Int64, _ change: borrowing Change) {
         let (due, now) = (run.state.startedMilliseconds + milliseconds, change.now)
-        guard run.activities[place].startedMilliseconds == 0, due != run.state.executionMilliseconds else { return }
+        guard run.activities[index].startedMilliseconds == 0, due != run.state.executionMilliseconds else { return }
         // A time in the past would use up the timeouts at once.
         let isWaiting = run.state.executionMilliseconds > now
         run.state.executionMilliseconds = due
         guard isWaiting || due > now else { return }
-        run.activities.withdraw(run.activities[place])
-        run.activities.modify(place) {
+        run.activities.withdraw(run.activities[index])
+        run.activities.modify(index) {
             ($0.scheduledMilliseconds, $0.attemptMilliseconds, $0.isQueued) = (max(due, now), max(due, now), false)
         }
     }

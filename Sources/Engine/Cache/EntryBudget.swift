@@ -30,9 +30,9 @@ extension ExecutionMachine {
     func affordable(_ receivers: [RunName], beside own: Execution, _ lookUp: (RunName) -> Execution?) -> [RunName] {
         guard !receivers.isEmpty else { return receivers }
         var budget = EntryBudget(beside: own)
-        for (place, name) in receivers.enumerated() {
+        for (index, name) in receivers.enumerated() {
             // A message names 2 runs at most, and the first one must be delivered.
-            if rules.boundsEntries, budget.isSpent, place >= 2 { return Array(receivers[..<place]) }
+            if rules.boundsEntries, budget.isSpent, index >= 2 { return Array(receivers[..<index]) }
             budget.count(lookUp(name))
         }
         return receivers

@@ -65,13 +65,13 @@ extension ExecutionMachine {
 
     private func dropStoredEvents(of run: Execution) -> Bool {
         // A Swift run has its values in its checkpoints.
-        let byteCountMax = limits.cachedHistoryByteCountMax / (run.isFunction ? 32 : 1)
+        let byteCountMax = limits.cachedHistoryByteCountMax / (run.isSwiftWorkflow ? 32 : 1)
         guard run.history.byteCount > byteCountMax else { return false }
         var first = min(run.storedEventCount, run.history.count - 1) + 1
         // The events of the next workflow task stay, unless they are more than a page.
         let unseen = run.workflowTask.previousStartedEventID + 1
         let count = run.history.count
-        if run.isRunning, !run.isFunction, unseen < first,
+        if run.isRunning, !run.isSwiftWorkflow, unseen < first,
             run.history.pageEnd(from: unseen, countMax: .max >> 1, byteCountMax: 16 * byteCountMax) == count
         {
             first = unseen
@@ -150,7 +150,7 @@ extension ExecutionMachine {
         // Variables cannot leave, and must not push out all runs.
         let byteCountMax = max(limits.cacheByteCountMax - variables.byteCount, limits.cacheByteCountMax / 4)
         cache.evict(byteCountMax: byteCountMax, countMax: limits.cachedRunCountMax) { run in
-            guard rules.readsStore || run.isForgotten, !run.isFunction || !run.isRunning || release(run.id) else {
+            guard rules.readsStore || run.isForgotten, !run.isSwiftWorkflow || !run.isRunning || release(run.id) else {
                 return false
             }
             if let due = run.knownDeadline, exists(run, at: newestMilliseconds) {
@@ -192,7 +192,7 @@ extension Execution {
             throw ImpossibleContent("run \(id) has too many events")
         }
         history.insert(events)
-        guard count > 0, isFunction ? history.isWhole : neededEventIDs.allSatisfy(history.has) else {
+        guard count > 0, isSwiftWorkflow ? history.isWhole : neededEventIDs.allSatisfy(history.has) else {
             throw ImpossibleContent("the history of run \(id) is not whole")
         }
         swift.followHistory()

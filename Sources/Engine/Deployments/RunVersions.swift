@@ -218,7 +218,7 @@ package struct VersionPart: RunPart {
 
     /// An activity must not run newer code than the workflow that gets its result. So the workflow moves to its target first.
     func mustMove(before worker: WorkerVersion) -> Bool {
-        guard mayBeVersioned, !run.isFunction, run.workflowTask.previousStartedEventID > 0 else { return false }
+        guard mayBeVersioned, !run.isSwiftWorkflow, run.workflowTask.previousStartedEventID > 0 else { return false }
         let versioning = run.state.versioning ?? RunVersioning()
         return versioning.pin.isUnversioned && worker != WorkerVersion(versioning.version) && worker == ofNextTask
     }

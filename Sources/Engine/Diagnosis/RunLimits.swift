@@ -23,14 +23,15 @@ extension ExecutionState {
     /// - Parameter count: of its events, or of the checkpoints of a Swift workflow.
     package func nearLimit(count: Int64, historyByteCount: Int, _ limits: WorkflowLimits) -> RunLimit? {
         guard status == .running else { return nil }
-        let isFunction = function != nil
+        let isSwiftWorkflow = function != nil
         if RunLimit.isNear(
-            historyByteCount, isFunction ? limits.historyByteCountPerRunMax : Execution.historyByteCountMax)
+            historyByteCount, isSwiftWorkflow ? limits.historyByteCountPerRunMax : Execution.historyByteCountMax)
         {
             return .bytes
         }
-        if RunLimit.isNear(Int(count), isFunction ? limits.checkpointCountPerRunMax : Int(Execution.eventCountMax)) {
-            return isFunction ? .checkpoints : .events
+        if RunLimit.isNear(Int(count), isSwiftWorkflow ? limits.checkpointCountPerRunMax : Int(Execution.eventCountMax))
+        {
+            return isSwiftWorkflow ? .checkpoints : .events
         }
         if RunLimit.isNear(ownSignalCount, SignalPart.signalCountMax) { return .signals }
         return RunLimit.isNear(updateCount, UpdatePart.updateCountMax) ? .updates : nil

@@ -60,7 +60,7 @@ package struct TroublePart: RunPart {
         guard
             let trouble = run.state.trouble
                 ?? (run.workflowTask.isFailing ? Trouble(count: run.workflowTask.nextAttempt - 1) : nil),
-            trouble.persists || run.isFunction
+            trouble.persists || run.isSwiftWorkflow
         else { return nil }
         return Wait(
             kind: trouble.step.isEmpty ? .workflowTaskFails : .activityFails, queue: queue,

@@ -96,7 +96,7 @@ extension Execution {
             return Wait(kind: .delayedStart, queue: queue, untilMilliseconds: state.firstTaskMilliseconds)
         }
         let timer = timers.open.min { $0.fireMilliseconds < $1.fireMilliseconds }
-        if timer == nil, awaitedMessage != nil || !isFunction && operation == nil && children.open.isEmpty,
+        if timer == nil, awaitedMessage != nil || !isSwiftWorkflow && operation == nil && children.open.isEmpty,
             let limit = state.reachedMessageLimit
         {
             return Wait(kind: .messageLimit, queue: queue, cause: limit.rawValue)
@@ -110,7 +110,7 @@ extension Execution {
             return Wait(kind: .child, queue: queue, name: child.execution.workflowID)
         }
         if let timer { return Wait(kind: .timer, queue: queue, untilMilliseconds: timer.fireMilliseconds) }
-        return Wait(kind: isFunction ? .workflowTask : .signal, queue: queue)
+        return Wait(kind: isSwiftWorkflow ? .workflowTask : .signal, queue: queue)
     }
 
     /// Pinned runs wait for other workers than the rest of their queue.

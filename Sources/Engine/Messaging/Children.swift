@@ -10,19 +10,19 @@ package struct ChildPart: RunPart {
 
     package var open: [PendingChild] { run.state.children }
     var byteCount: Int { open.count * 200 }
-    var neededEventIDs: [Int64] { run.isFunction ? open.map(\.initiatedEventID) : [] }
+    var neededEventIDs: [Int64] { run.isSwiftWorkflow ? open.map(\.initiatedEventID) : [] }
 
     func didClose(_: borrowing Change) { run.state.children = [] }
     func remove(initiatedBy eventID: Int64) -> PendingChild? {
         childIndex(ofEvent: eventID).map { run.state.children.remove(at: $0) }
     }
-    func abandonAll() { for place in open.indices { run.state.children[place].parentClosePolicy = .abandon } }
-    func setAsksForSlot(_ asks: Bool, at place: Int) { run.state.children[place].asksForSlot = asks }
+    func abandonAll() { for index in open.indices { run.state.children[index].parentClosePolicy = .abandon } }
+    func setAsksForSlot(_ asks: Bool, at index: Int) { run.state.children[index].asksForSlot = asks }
 
     func didRecord(_ start: Temporal.ChildWorkflowExecutionStartedEventAttributes, eventID: Int64) {
-        guard let place = childIndex(ofEvent: start.initiatedEventID) else { return }
-        run.state.children[place].startedEventID = eventID
-        run.state.children[place].execution.runID = start.workflowExecution?.runID ?? ""
+        guard let index = childIndex(ofEvent: start.initiatedEventID) else { return }
+        run.state.children[index].startedEventID = eventID
+        run.state.children[index].execution.runID = start.workflowExecution?.runID ?? ""
     }
 
     /// Open children of one run.
@@ -30,9 +30,9 @@ package struct ChildPart: RunPart {
 
     func childIndex(ofEvent initiatedEventID: Int64) -> Int? {
         // The children are in the order of these events.
-        let place = run.state.children.partitioningIndex { $0.initiatedEventID >= initiatedEventID }
-        return place < run.state.children.count && run.state.children[place].initiatedEventID == initiatedEventID
-            ? place : nil
+        let index = run.state.children.partitioningIndex { $0.initiatedEventID >= initiatedEventID }
+        return index < run.state.children.count && run.state.children[index].initiatedEventID == initiatedEventID
+            ? index : nil
     }
 
     func problem(in child: Temporal.StartChildWorkflowExecutionCommandAttributes, openCount: Int) -> CommandProblem? {
@@ -103,14 +103,14 @@ package struct ChildPart: RunPart {
         _ runID: String, _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64,
         _ change: inout Change
     ) {
-        guard run.isRunning, let place = childIndex(ofEvent: initiatedID) else { return }
-        run.state.children[place].execution.runID = runID
+        guard run.isRunning, let index = childIndex(ofEvent: initiatedID) else { return }
+        run.state.children[index].execution.runID = runID
         run.record(
             [
                 .childWorkflowExecutionStartedEventAttributes(
                     Temporal.ChildWorkflowExecutionStartedEventAttributes(
                         namespace: run.namespace, initiatedEventID: initiatedID,
-                        workflowExecution: run.state.children[place].execution, workflowType: child.workflowType,
+                        workflowExecution: run.state.children[index].execution, workflowType: child.workflowType,
                         header: child.header))
             ], &change)
     }

@@ -166,11 +166,11 @@ package struct OutboxPart: RunPart {
     /// Says which functions the children are runs of that are about to begin.
     func nameFunctions(_ functions: [ChildFunction]) {
         guard !functions.isEmpty else { return }
-        for place in run.state.outbox.indices where run.state.outbox[place].function == nil {
-            guard case .startChild(let child)? = run.state.outbox[place].content,
+        for index in run.state.outbox.indices where run.state.outbox[index].function == nil {
+            guard case .startChild(let child)? = run.state.outbox[index].content,
                 child.taskQueue?.name == Execution.functionQueue
             else { continue }
-            run.state.outbox[place].function = functions.first { $0.type == child.workflowType?.name }?.state
+            run.state.outbox[index].function = functions.first { $0.type == child.workflowType?.name }?.state
         }
     }
 }

@@ -3,9 +3,9 @@ import RaftoralTemporalMessages
 
 extension OutboxPart {
     func remove(initiatedBy eventID: Int64) -> OutgoingMessage? {
-        guard let place = messages.firstIndex(where: { $0.initiatedEventID == eventID }) else { return nil }
-        run.outboxMemory.byteCount -= messages[place].byteCount
-        return run.state.outbox.remove(at: place)
+        guard let index = messages.firstIndex(where: { $0.initiatedEventID == eventID }) else { return nil }
+        run.outboxMemory.byteCount -= messages[index].byteCount
+        return run.state.outbox.remove(at: index)
     }
 
     /// The undelivered messages from before the reset point move to the new run.
@@ -35,9 +35,9 @@ extension ExecutionState {
                     initiatedEventID: id, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
                     workflowType: child.workflowType?.name ?? "", parentClosePolicy: child.parentClosePolicy))
         case .childWorkflowExecutionStartedEventAttributes(let started):
-            for place in children.indices where children[place].initiatedEventID == started.initiatedEventID {
-                children[place].startedEventID = id
-                if let execution = started.workflowExecution { children[place].execution = execution }
+            for index in children.indices where children[index].initiatedEventID == started.initiatedEventID {
+                children[index].startedEventID = id
+                if let execution = started.workflowExecution { children[index].execution = execution }
             }
         default: return
         }

@@ -54,7 +54,7 @@ package struct SignalPart: RunPart {
             try requireRoomForSignalID(change)
         }
         if run.workflowTask.isProtected { throw .closing }
-        if run.isFunction, run.history.byteCount + request.input.count > change.limits.historyByteCountPerRunMax {
+        if run.isSwiftWorkflow, run.history.byteCount + request.input.count > change.limits.historyByteCountPerRunMax {
             throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the signal")
         }
         if isRemembered { remember(request.requestID, change) }

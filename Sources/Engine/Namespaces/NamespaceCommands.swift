@@ -47,7 +47,9 @@ extension ExecutionCommand.DeleteNamespace: EngineCommand {
         engine.scheduler?.didDelete(engine.scope)
         engine.deploymentChanges.deletedNamespaces.append(engine.scope.number)
         engine.runningCount -= engine.scope.runningCount
-        let functions = engine.cache.unorderedRuns.filter { $0.space === engine.scope && $0.isFunction && $0.isRunning }
+        let functions = engine.cache.unorderedRuns.filter {
+            $0.space === engine.scope && $0.isSwiftWorkflow && $0.isRunning
+        }
         engine.functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }
         change.effects.append(.namespaceDeleted(engine.scope.number))
         return .done

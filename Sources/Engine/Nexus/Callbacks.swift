@@ -70,22 +70,22 @@ package struct CallbackPart: RunPart {
         if let successor = run.successor, successor.initiator != .cronSchedule || !change.rules.callsBackBeforeCron {
             return
         }
-        for place in run.state.callbacks.indices where run.state.callbacks[place].state == .standby {
-            trigger(at: place, outcome: nil, change)
+        for index in run.state.callbacks.indices where run.state.callbacks[index].state == .standby {
+            trigger(at: index, outcome: nil, change)
         }
     }
 
     /// - Parameter outcome: nil for the end of this run.
-    func trigger(at place: Int, outcome: NexusOutcome?, _ change: borrowing Change) {
-        run.state.callbacks[place].state = .scheduled
-        run.state.callbacks[place].attempts.dueMilliseconds = change.now
-        guard run.state.callbacks[place].callback.isOfCluster else { return }
-        guard let caller = run.state.callbacks[place].caller else {
-            return run.state.callbacks[place].end(problem: "the callback has no token of this cluster", at: change.now)
+    func trigger(at index: Int, outcome: NexusOutcome?, _ change: borrowing Change) {
+        run.state.callbacks[index].state = .scheduled
+        run.state.callbacks[index].attempts.dueMilliseconds = change.now
+        guard run.state.callbacks[index].callback.isOfCluster else { return }
+        guard let caller = run.state.callbacks[index].caller else {
+            return run.state.callbacks[index].end(problem: "the callback has no token of this cluster", at: change.now)
         }
         run.outbox.send(
             OutgoingMessage(
-                content: .completion(OperationCompletion(callbackPlace: Int32(place), caller: caller, outcome: outcome))
+                content: .completion(OperationCompletion(callbackPlace: Int32(index), caller: caller, outcome: outcome))
             ))
     }
 
@@ -119,12 +119,12 @@ package struct CallbackPart: RunPart {
 
 extension Deliveries {
     func deliver(_ completion: OperationCompletion, from sender: Execution, _ change: inout Change) {
-        let place = Int(completion.callbackPlace)
-        guard sender.state.callbacks.indices.contains(place) else { return }
-        let outcome = completion.outcome ?? sender.callbacks.outcome(for: sender.state.callbacks[place])
+        let index = Int(completion.callbackPlace)
+        guard sender.state.callbacks.indices.contains(index) else { return }
+        let outcome = completion.outcome ?? sender.callbacks.outcome(for: sender.state.callbacks[index])
         let isTaken = engine.complete(completion.caller, with: outcome, &change)
         engine.update(sender, &change) { run, change in
-            run.state.callbacks[place].end(
+            run.state.callbacks[index].end(
                 problem: isTaken ? nil : "operation not found: it is over, or its caller is", at: change.now)
         }
     }

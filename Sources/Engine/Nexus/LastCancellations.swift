@@ -14,10 +14,10 @@ extension OperationPart {
         let keeps = change.rules.cancelsOperationsAfterEnd && run.kind == .workflow && run.state.resetRun == 0
         run.state.operations.removeAll { !keeps || !$0.owesCancellation }
         // The timeouts would shorten the attempts, and nobody waits for the result any more.
-        for place in run.state.operations.indices {
-            run.state.operations[place].scheduled.scheduleToCloseTimeout = nil
-            run.state.operations[place].scheduled.scheduleToStartTimeout = nil
-            run.state.operations[place].scheduled.startToCloseTimeout = nil
+        for index in run.state.operations.indices {
+            run.state.operations[index].scheduled.scheduleToCloseTimeout = nil
+            run.state.operations[index].scheduled.scheduleToStartTimeout = nil
+            run.state.operations[index].scheduled.startToCloseTimeout = nil
         }
     }
 
@@ -40,8 +40,8 @@ extension OperationPart {
     func advanceBackground(to now: Int64) {
         guard !run.isRunning else { return }
         run.state.operations = run.state.operations.filter { $0.owesCancellation && now < expiry(of: $0) }
-        for place in run.state.operations.indices where run.state.operations[place].deadlineMilliseconds <= now {
-            _ = run.state.operations[place].advance(to: now)
+        for index in run.state.operations.indices where run.state.operations[index].deadlineMilliseconds <= now {
+            _ = run.state.operations[index].advance(to: now)
         }
     }
 

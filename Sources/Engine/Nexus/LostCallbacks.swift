@@ -17,9 +17,9 @@ extension PendingCallback {
 
 extension ExecutionState {
     /// The indexes of the callbacks that the command changes.
-    package func places(for resend: ExecutionCommand.ResendCallbacks) -> [Int] {
-        callbacks.indices.filter { place in
-            let callback = callbacks[place]
+    package func callbackIndexes(for resend: ExecutionCommand.ResendCallbacks) -> [Int] {
+        callbacks.indices.filter { index in
+            let callback = callbacks[index]
             return (resend.dismisses ? callback.isLost : callback.isGivenUp)
                 && (resend.origin.isEmpty || callback.origin.isExactly(resend.origin))
         }
@@ -33,8 +33,8 @@ extension ExecutionState {
 extension CallbackPart {
     /// The run of a reset calls them with its own result, so the verdict must not advise to send that of this run.
     func dismissInherited() -> ExecutionResult {
-        for (place, callback) in run.state.callbacks.enumerated() where callback.isLost && callback.updateID.isEmpty {
-            run.state.callbacks[place].isDismissed = true
+        for (index, callback) in run.state.callbacks.enumerated() where callback.isLost && callback.updateID.isEmpty {
+            run.state.callbacks[index].isDismissed = true
         }
         return .done
     }
@@ -49,11 +49,11 @@ extension ExecutionCommand.ResendCallbacks: EngineCommand {
             throw .notFound("the run of these callbacks is deleted")
         }
         return engine.update(run, &change) { run, change in
-            for place in run.state.places(for: self) {
-                run.state.callbacks[place].isDismissed = self.dismisses
+            for index in run.state.callbackIndexes(for: self) {
+                run.state.callbacks[index].isDismissed = self.dismisses
                 if self.dismisses { continue }
-                run.state.callbacks[place].attempts = NexusAttempts()
-                run.callbacks.trigger(at: place, outcome: nil, change)
+                run.state.callbacks[index].attempts = NexusAttempts()
+                run.callbacks.trigger(at: index, outcome: nil, change)
             }
             return .done
         }

@@ -39,9 +39,9 @@ extension ExecutionCommand.EndNexusAttempt: EngineCommand {
         } else {
             run = try engine.task(end.run)
         }
-        guard let place = run.operations.operationIndex(ofEvent: end.scheduledEventID) else { throw .operationNotFound }
+        guard let index = run.operations.operationIndex(ofEvent: end.scheduledEventID) else { throw .operationNotFound }
         engine.update(run, &change) { run, change in
-            run.operations.step(at: place, &change) { $0.take(end, at: $1) }
+            run.operations.step(at: index, &change) { $0.take(end, at: $1) }
             run.operations.advanceBackground(to: change.now)
         }
         return .done

@@ -73,19 +73,19 @@ extension [PendingOperation] {
         case .nexusOperationCancelRequestedEventAttributes(let cancel): scheduledEventID = cancel.scheduledEventID
         default: break
         }
-        guard let place = firstIndex(where: { $0.scheduledEventID == scheduledEventID }) else { return false }
+        guard let index = firstIndex(where: { $0.scheduledEventID == scheduledEventID }) else { return false }
         switch event {
         case .nexusOperationStartedEventAttributes(let started):
-            self[place].start(token: started.operationToken, at: now)
+            self[index].start(token: started.operationToken, at: now)
         case .nexusOperationCancelRequestedEventAttributes(let cancel):
-            self[place].requestCancel(eventID: eventID, completedID: cancel.workflowTaskCompletedEventID, at: now)
+            self[index].requestCancel(eventID: eventID, completedID: cancel.workflowTaskCompletedEventID, at: now)
         case .nexusOperationCancelRequestCompletedEventAttributes:
-            self[place].cancellation?.attempts.end(failure: nil, at: now)
-            return self[place].cancellation != nil
+            self[index].cancellation?.attempts.end(failure: nil, at: now)
+            return self[index].cancellation != nil
         case .nexusOperationCancelRequestFailedEventAttributes(let failed):
-            self[place].cancellation?.attempts.end(failure: failed.failure, at: now)
-            return self[place].cancellation != nil
-        default: remove(at: place)
+            self[index].cancellation?.attempts.end(failure: failed.failure, at: now)
+            return self[index].cancellation != nil
+        default: remove(at: index)
         }
         return true
     }

@@ -24,7 +24,7 @@ package struct OperationPart: RunPart {
 
     func advance(_ change: inout Change) {
         guard let first = firstOperationDeadline else { invariantBroken("an operation has the deadline") }
-        step(at: first.place, &change) { $0.advance(to: $1) }
+        step(at: first.index, &change) { $0.advance(to: $1) }
     }
 
     func didChange(in _: ExecutionMachine, _ change: inout Change) {
@@ -108,8 +108,8 @@ package struct OperationPart: RunPart {
             .nexusOperationCancelRequestedEventAttributes(
                 .init(scheduledEventID: scheduledEventID, workflowTaskCompletedEventID: completedID)), change,
             userMetadata: metadata)
-        guard let place = operationIndex(ofEvent: scheduledEventID) else { return }
-        run.state.operations[place].requestCancel(eventID: eventID, completedID: completedID, at: change.now)
+        guard let index = operationIndex(ofEvent: scheduledEventID) else { return }
+        run.state.operations[index].requestCancel(eventID: eventID, completedID: completedID, at: change.now)
     }
 
     // MARK: - Progress
@@ -119,23 +119,23 @@ package struct OperationPart: RunPart {
     }
 
     /// Among equal deadlines, the operation that was scheduled first wins.
-    var firstOperationDeadline: (milliseconds: Int64, place: Int)? {
-        var first: (milliseconds: Int64, place: Int)?
-        for (place, operation) in run.state.operations.enumerated() {
+    var firstOperationDeadline: (milliseconds: Int64, index: Int)? {
+        var first: (milliseconds: Int64, index: Int)?
+        for (index, operation) in run.state.operations.enumerated() {
             let due = operation.deadlineMilliseconds
-            if due < first?.milliseconds ?? .max { first = (due, place) }
+            if due < first?.milliseconds ?? .max { first = (due, index) }
         }
         return first
     }
 
     /// Makes one transition, and tells the workflow of it.
     func step(
-        at place: Int, _ change: inout Change, _ transition: (inout PendingOperation, Int64) -> [OperationStep]
+        at index: Int, _ change: inout Change, _ transition: (inout PendingOperation, Int64) -> [OperationStep]
     ) {
-        var operation = run.state.operations[place]
+        var operation = run.state.operations[index]
         let steps = transition(&operation, change.now)
-        run.state.operations[place] = operation
-        if case .ended? = steps.last { run.state.operations.remove(at: place) }
+        run.state.operations[index] = operation
+        if case .ended? = steps.last { run.state.operations.remove(at: index) }
         record(steps, of: operation, &change)
     }
 
@@ -196,13 +196,13 @@ extension ExecutionMachine {
     /// The only way by which an entry reaches into another namespace. False: the operation is over.
     func complete(_ reference: OperationReference, with outcome: NexusOutcome, _ change: inout Change) -> Bool {
         guard let run = lookUp(reference.name), run.isRunning, let namespace = run.space,
-            let place = run.state.operations.firstIndex(where: { $0.scheduled.requestID == reference.requestID })
+            let index = run.state.operations.firstIndex(where: { $0.scheduled.requestID == reference.requestID })
         else { return false }
         let own = scope
         scope = namespace
         defer { scope = own }
         update(run, &change) { run, change in
-            run.operations.step(at: place, &change) { $0.complete(outcome, at: $1) }
+            run.operations.step(at: index, &change) { $0.complete(outcome, at: $1) }
         }
         return true
     }

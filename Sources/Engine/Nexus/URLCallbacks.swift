@@ -15,29 +15,29 @@ extension CallbackPart {
     /// Each open callback has a deadline, which keeps the state store from deleting the run.
     var backgroundDeadline: Int64? { all.isEmpty ? nil : openIndexes.map(dueTime(at:)).min() }
 
-    private func dueTime(at place: Int) -> Int64 {
-        let attempts = run.state.callbacks[place].attempts
+    private func dueTime(at index: Int) -> Int64 {
+        let attempts = run.state.callbacks[index].attempts
         return attempts.dueMilliseconds + (attempts.isBackingOff ? 0 : Self.callbackWaitMillisecondsMax)
     }
 
     func advanceBackground(to now: Int64) {
-        for place in openIndexes where dueTime(at: place) <= now {
-            run.state.callbacks[place].state = .scheduled
-            run.state.callbacks[place].attempts.isBackingOff = false
-            run.state.callbacks[place].attempts.dueMilliseconds = now
+        for index in openIndexes where dueTime(at: index) <= now {
+            run.state.callbacks[index].state = .scheduled
+            run.state.callbacks[index].attempts.isBackingOff = false
+            run.state.callbacks[index].attempts.dueMilliseconds = now
         }
     }
 
-    fileprivate func take(_ outcome: NexusOutcome, ofCallbackAt place: Int, at now: Int64) {
-        var attempts = run.state.callbacks[place].attempts
+    fileprivate func take(_ outcome: NexusOutcome, ofCallbackAt index: Int, at now: Int64) {
+        var attempts = run.state.callbacks[index].attempts
         attempts.backOff(after: outcome, at: now)
         let isKept =
             run.isRunning || run.state.closedMilliseconds >= run.space?.expiry(at: attempts.dueMilliseconds) ?? .max
         if outcome.kind == .retry, isKept, attempts.endedCount < Self.callbackAttemptCountMax {
-            (run.state.callbacks[place].state, run.state.callbacks[place].attempts) = (.backingOff, attempts)
+            (run.state.callbacks[index].state, run.state.callbacks[index].attempts) = (.backingOff, attempts)
         } else {
-            run.state.callbacks[place].state = outcome.kind == .completed ? .succeeded : .failed
-            run.state.callbacks[place].attempts.end(
+            run.state.callbacks[index].state = outcome.kind == .completed ? .succeeded : .failed
+            run.state.callbacks[index].attempts.end(
                 failure: outcome.kind == .completed ? nil : outcome.content, at: now)
         }
     }
@@ -45,9 +45,9 @@ extension CallbackPart {
 
 extension ExecutionState {
     package var openCallbacks: [Int] {
-        callbacks.indices.filter { place in
-            let attempts = callbacks[place].attempts
-            return attempts.dueMilliseconds > 0 && !callbacks[place].callback.isOfCluster
+        callbacks.indices.filter { index in
+            let attempts = callbacks[index].attempts
+            return attempts.dueMilliseconds > 0 && !callbacks[index].callback.isOfCluster
                 && !(isDeleted && attempts.endedCount > 0)
         }
     }
@@ -56,12 +56,12 @@ extension ExecutionState {
 extension ExecutionMachine {
     /// A success counts whichever attempt it was. A failure counts only for the attempt that is due.
     func endCallbackAttempt(_ end: ExecutionCommand.EndNexusAttempt, _ change: inout Change) {
-        let place = Int(end.callbackNumber) - 1
-        guard let run = lookUp(.index(end.run)), run.callbacks.openIndexes.contains(place),
-            end.outcome.kind == .completed || run.state.callbacks[place].dueAttempt?.number == end.attempt
+        let index = Int(end.callbackNumber) - 1
+        guard let run = lookUp(.index(end.run)), run.callbacks.openIndexes.contains(index),
+            end.outcome.kind == .completed || run.state.callbacks[index].dueAttempt?.number == end.attempt
         else { return }
         update(run, &change) { run, change in
-            run.callbacks.take(end.outcome.bounded, ofCallbackAt: place, at: change.now)
+            run.callbacks.take(end.outcome.bounded, ofCallbackAt: index, at: change.now)
         }
     }
 }

@@ -9,8 +9,8 @@ extension CallbackPart {
         guard !request.completionCallbacks.isEmpty, !hasCallbacks(of: request) else { return }
         let first = run.state.callbacks.count
         register(request.completionCallbacks, requestID: request.requestID, isAttached: false, change)
-        for place in first..<run.state.callbacks.count {
-            run.state.callbacks[place].updateID = request.meta?.updateID ?? ""
+        for index in first..<run.state.callbacks.count {
+            run.state.callbacks[index].updateID = request.meta?.updateID ?? ""
         }
     }
 
@@ -24,10 +24,10 @@ extension CallbackPart {
 
     /// - Parameter update: nil for all updates, because the run ends.
     func trigger(of update: WorkflowUpdate?, _ change: borrowing Change) {
-        for (place, callback) in run.state.callbacks.enumerated() where callback.state == .standby {
+        for (index, callback) in run.state.callbacks.enumerated() where callback.state == .standby {
             guard !callback.updateID.isEmpty, update?.updateID.isExactly(callback.updateID) ?? true else { continue }
-            run.state.callbacks[place].outcomeEventID = update?.completedEventID ?? 0
-            trigger(at: place, outcome: nil, change)
+            run.state.callbacks[index].outcomeEventID = update?.completedEventID ?? 0
+            trigger(at: index, outcome: nil, change)
         }
     }
 

@@ -55,7 +55,7 @@ package struct PausePart: RunPart {
     }
 
     private func requireWorker() throws(ExecutionRejection) {
-        guard run.isFunction else { return }
+        guard run.isSwiftWorkflow else { return }
         throw .precondition(
             "workflow '\(run.state.request.workflowID)' is a Swift workflow, and only workflows of workers can be paused: "
                 + "let its code wait for a signal instead")

@@ -66,19 +66,19 @@ extension Deliveries {
     }
 
     /// The index of the child among those of the parent, or nil if it cannot borrow the parent's slot.
-    private func place(ofBorrower child: Execution, in parent: Execution) -> Int? {
+    private func index(ofBorrower child: Execution, in parent: Execution) -> Int? {
         guard isParent(parent, of: child), child.waitsForLimit, let wanted = child.state.slot,
             let held = parent.state.slot, held.queue.isExactly(wanted.queue),
             held.isSame(as: wanted) || engine.scope.settings(.admission, held.queue)?.keyLimit == nil,
-            let place = parent.children.childIndex(ofEvent: child.state.parent?.initiatedEventID ?? 0)
+            let index = parent.children.childIndex(ofEvent: child.state.parent?.initiatedEventID ?? 0)
         else { return nil }
-        return parent.children.open[place].parentClosePolicy == .abandon ? nil : place
+        return parent.children.open[index].parentClosePolicy == .abandon ? nil : index
     }
 
     private func ask(_ parent: Execution, for child: Execution, _ change: inout Change) {
-        guard let place = place(ofBorrower: child, in: parent) else { return }
+        guard let index = index(ofBorrower: child, in: parent) else { return }
         engine.update(parent, &change) { parent, _ in
-            parent.children.setAsksForSlot(true, at: place)
+            parent.children.setAsksForSlot(true, at: index)
             parent.slot.offer()
         }
     }
@@ -86,12 +86,12 @@ extension Deliveries {
     private func lend(from parent: Execution, to child: Execution?, named workflowID: String, _ change: inout Change) {
         // The child may have got a slot of its own meanwhile, or have ended.
         let borrower = child.flatMap {
-            parent.state.lentIndex == 0 && place(ofBorrower: $0, in: parent) != nil ? $0 : nil
+            parent.state.lentIndex == 0 && index(ofBorrower: $0, in: parent) != nil ? $0 : nil
         }
         engine.update(parent, &change) { parent, change in
-            for place in parent.children.open.indices
-            where parent.children.open[place].execution.workflowID.isExactly(workflowID) {
-                parent.children.setAsksForSlot(false, at: place)
+            for index in parent.children.open.indices
+            where parent.children.open[index].execution.workflowID.isExactly(workflowID) {
+                parent.children.setAsksForSlot(false, at: index)
             }
             if borrower == nil { parent.slot.offer() } else { parent.state.lentIndex = change.index }
         }

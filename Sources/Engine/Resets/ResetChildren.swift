@@ -29,7 +29,7 @@ extension Resets {
         var (children, budget) = (ResetChildren(), EntryBudget(beside: base))
         let open = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID)
         // The state also has the children whose starts wait for the end of a workflow task.
-        for (place, child) in (open + base.children.open.map(\.execution)).enumerated() {
+        for (index, child) in (open + base.children.open.map(\.execution)).enumerated() {
             guard !child.runID.isEmpty, children.lastRuns[child.runID] == nil else { continue }
             let known = (engine.rules.boundsEntries ? reset.lastChildRuns[child.runID] : nil) ?? child.runID
             var last = ResetChildren.LastRun.unread(runID: known)
@@ -42,7 +42,7 @@ extension Resets {
                 }
             }
             children.lastRuns[child.runID] = last
-            if case .gone = last, place < open.count, children.lost == nil { children.lost = child.workflowID }
+            if case .gone = last, index < open.count, children.lost == nil { children.lost = child.workflowID }
         }
         return children
     }

@@ -297,8 +297,8 @@ package struct ResetPart: RunPart {
         run.state.buildPlace = 0
         let build = run.version.ofLastTask.isUnversioned ? request.build?.buildID ?? "" : run.version.ofLastTask.build
         guard !build.isEmpty, Validation.name(build, "BuildId") == nil else { return }
-        if let place = run.state.resetPoints.firstIndex(where: { $0.buildID == build }) {
-            run.state.buildPlace = Int32(place + 1)
+        if let index = run.state.resetPoints.firstIndex(where: { $0.buildID == build }) {
+            run.state.buildPlace = Int32(index + 1)
             return
         }
         if run.state.resetPoints.count == Self.resetPointCountMax { run.state.resetPoints.removeFirst() }

@@ -41,8 +41,8 @@ extension ExecutionState {
     /// The event of an attachment has entered the history.
     mutating func didAttach(_ requestID: String, eventID: Int64) {
         guard !requestID.isEmpty else { return }
-        if let place = attachedRequests.lastIndex(where: { $0.requestID.isExactly(requestID) }) {
-            attachedRequests[place].eventID = eventID
+        if let index = attachedRequests.lastIndex(where: { $0.requestID.isExactly(requestID) }) {
+            attachedRequests[index].eventID = eventID
         } else {
             attachedRequests.append(AttachedRequest(requestID: requestID, eventID: eventID))
         }

@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 public final class Execution {
     public let id: RunID
     /// Swift code inside a node executes the run, and no worker.
-    public let isFunction: Bool
+    public let isSwiftWorkflow: Bool
     package let kind: RunKind
     /// The stored state, without the open activities and timers. `wholeState` has those, too.
     public internal(set) var state: ExecutionState
@@ -48,7 +48,7 @@ public final class Execution {
     init(id: RunID, state: ExecutionState) {
         self.id = id
         self.state = state
-        isFunction = state.function != nil
+        isSwiftWorkflow = state.function != nil
         kind = state.kind
         reduceParts((), Parts.Load())
         requestByteCount = state.request.byteCount
@@ -112,7 +112,7 @@ public final class Execution {
         let isTransient = workflowTask.dropIfTransient()
         var startedIDs: [Int64: Int64] = [:]
         for attributes in events { appendLinked(attributes, &startedIDs, change, time: time.take(), links: links) }
-        if isFunction, events.contains(where: \.isMessage) { swift.cancelWaitTimers(change) }
+        if isSwiftWorkflow, events.contains(where: \.isMessage) { swift.cancelWaitTimers(change) }
         if needsWorker || isTransient { workflowTask.schedule(&change) }
     }
 
@@ -173,7 +173,9 @@ public final class Execution {
     }
 
     /// The `task_id` of the events that the entry adds, or 0 if they have none.
-    func taskID(_ change: borrowing Change) -> LogIndex { change.rules.numbersChanges || isFunction ? change.index : 0 }
+    func taskID(_ change: borrowing Change) -> LogIndex {
+        change.rules.numbersChanges || isSwiftWorkflow ? change.index : 0
+    }
 
     /// - Parameter index: of the log entry that brings the event.
     func add(
@@ -192,7 +194,7 @@ public final class Execution {
         }
         event.taskID = Int64(index.rawValue)
         history.append(event)
-        if isFunction { swift.follow(event) }
+        if isSwiftWorkflow { swift.follow(event) }
         return event.eventID
     }
 
@@ -206,7 +208,7 @@ public final class Execution {
         guard !state.isCancelRequested else { return .done }
         state.isCancelRequested = true
         // A Swift workflow that has not begun has nothing to undo.
-        if isFunction, state.firstTaskMilliseconds > change.now {
+        if isSwiftWorkflow, state.firstTaskMilliseconds > change.now {
             close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
             return .done
         }
@@ -279,11 +281,11 @@ public final class Execution {
     func endIfTooLong(_ change: inout Change) {
         // Functions have limits for what they record. Only signals of other workflows can go far beyond them.
         let isTooLong =
-            isFunction
+            isSwiftWorkflow
             ? history.byteCount >= 2 * change.limits.historyByteCountPerRunMax
             : history.count >= Self.eventCountMax || history.byteCount >= Self.historyByteCountMax
         guard isTooLong else { return }
-        let exceeded = isFunction || history.byteCount >= Self.historyByteCountMax ? "size" : "count"
+        let exceeded = isSwiftWorkflow || history.byteCount >= Self.historyByteCountMax ? "size" : "count"
         let attributes = Temporal.WorkflowExecutionTerminatedEventAttributes(
             reason: "Workflow history \(change.rules.fillsAllFields ? exceeded : "size / count") exceeds limit.",
             identity: "history-service")

@@ -15,15 +15,15 @@ public protocol Pending {
 
 /// The open activities or timers of a run, in the order in which they began. With many of them, no operation scans them all.
 ///
-/// A place stays valid until an element is removed.
+/// An index stays valid until an element is removed.
 public struct PendingList<Element: Pending>: Sequence {
-    /// Nil where one was removed, once there is an index.
+    /// Nil where one was removed, once there is a lookup table.
     private var slots: [Element?] = []
-    private var index: Index?
+    private var lookup: Lookup?
     public private(set) var count = 0
     private(set) var byteCount = 0
 
-    private struct Index {
+    private struct Lookup {
         var byID: [UTF8Key: Int] = [:]
         var byEventID: [Int64: Int] = [:]
         /// The heap also has outdated deadlines, but never as its first one.
@@ -32,14 +32,14 @@ public struct PendingList<Element: Pending>: Sequence {
 
     struct Deadline: Comparable {
         let milliseconds: Int64
-        let place: Int
+        let index: Int
 
         static func < (one: Self, other: Self) -> Bool {
-            (one.milliseconds, one.place) < (other.milliseconds, other.place)
+            (one.milliseconds, one.index) < (other.milliseconds, other.index)
         }
     }
 
-    /// Open items of a run up to which a scan is faster than an index.
+    /// Open items of a run up to which a scan is faster than a lookup table.
     private static var scannedCountMax: Int { 16 }
 
     init(_ elements: [Element] = []) { for element in elements { append(element) } }
@@ -50,31 +50,31 @@ public struct PendingList<Element: Pending>: Sequence {
 
     // MARK: - Finding
 
-    func place(ofEvent eventID: Int64) -> Int? {
-        if index != nil { return index?.byEventID[eventID] }
+    func index(ofEvent eventID: Int64) -> Int? {
+        if lookup != nil { return lookup?.byEventID[eventID] }
         return slots.indices.first { slots[$0]?.eventID == eventID }
     }
 
-    func place(of id: String, _ rules: Rules) -> Int? {
-        if index != nil, rules.comparesBytes { return index?.byID[UTF8Key(id)] }
-        return slots.indices.first { place in (slots[place]?.id).map { rules.isSame($0, id) } ?? false }
+    func index(of id: String, _ rules: Rules) -> Int? {
+        if lookup != nil, rules.comparesBytes { return lookup?.byID[UTF8Key(id)] }
+        return slots.indices.first { index in (slots[index]?.id).map { rules.isSame($0, id) } ?? false }
     }
 
-    public func element(ofEvent eventID: Int64) -> Element? { place(ofEvent: eventID).flatMap { slots[$0] } }
+    public func element(ofEvent eventID: Int64) -> Element? { index(ofEvent: eventID).flatMap { slots[$0] } }
 
     /// Among equal deadlines, the element that began first wins.
     var firstDeadline: Deadline? {
-        if index != nil { return index?.deadlines.min }
+        if lookup != nil { return lookup?.deadlines.min }
         var first: Deadline?
-        for place in slots.indices {
-            guard let due = slots[place]?.dueMilliseconds, due < first?.milliseconds ?? .max else { continue }
-            first = Deadline(milliseconds: due, place: place)
+        for index in slots.indices {
+            guard let due = slots[index]?.dueMilliseconds, due < first?.milliseconds ?? .max else { continue }
+            first = Deadline(milliseconds: due, index: index)
         }
         return first
     }
 
-    public subscript(place: Int) -> Element {
-        guard let element = slots[place] else { invariantBroken("place \(place) was found in this list") }
+    public subscript(index: Int) -> Element {
+        guard let element = slots[index] else { invariantBroken("index \(index) was found in this list") }
         return element
     }
 
@@ -84,62 +84,62 @@ public struct PendingList<Element: Pending>: Sequence {
         slots.append(element)
         count += 1
         byteCount += element.byteCount
-        if index != nil { add(slots.count - 1) } else if count > Self.scannedCountMax { rebuildIndex() }
+        if lookup != nil { add(slots.count - 1) } else if count > Self.scannedCountMax { rebuildLookup() }
     }
 
     /// `change` keeps the ids.
-    mutating func modify(_ place: Int, _ change: (inout Element) -> Void) {
-        guard var element = slots[place].take() else { invariantBroken("place \(place) was found in this list") }
+    mutating func modify(_ index: Int, _ change: (inout Element) -> Void) {
+        guard var element = slots[index].take() else { invariantBroken("index \(index) was found in this list") }
         byteCount -= element.byteCount
         change(&element)
         byteCount += element.byteCount
-        slots[place] = element
-        guard index != nil else { return }
-        if let due = element.dueMilliseconds { index?.deadlines.insert(Deadline(milliseconds: due, place: place)) }
+        slots[index] = element
+        guard lookup != nil else { return }
+        if let due = element.dueMilliseconds { lookup?.deadlines.insert(Deadline(milliseconds: due, index: index)) }
         // Each heartbeat leaves an old deadline behind.
-        if index?.deadlines.count ?? 0 > 4 * slots.count { return rebuildDeadlines() }
+        if lookup?.deadlines.count ?? 0 > 4 * slots.count { return rebuildDeadlines() }
         dropOldDeadlines()
     }
 
     @discardableResult
-    mutating func remove(at place: Int) -> Element {
-        let element = self[place]
+    mutating func remove(at index: Int) -> Element {
+        let element = self[index]
         count -= 1
         byteCount -= element.byteCount
-        guard index != nil else {
-            slots.remove(at: place)
+        guard lookup != nil else {
+            slots.remove(at: index)
             return element
         }
-        slots[place] = nil
-        if index?.byID[UTF8Key(element.id)] == place { index?.byID[UTF8Key(element.id)] = nil }
-        index?.byEventID[element.eventID] = nil
-        if slots.count > 2 * count { rebuildIndex() } else { dropOldDeadlines() }
+        slots[index] = nil
+        if lookup?.byID[UTF8Key(element.id)] == index { lookup?.byID[UTF8Key(element.id)] = nil }
+        lookup?.byEventID[element.eventID] = nil
+        if slots.count > 2 * count { rebuildLookup() } else { dropOldDeadlines() }
         return element
     }
 
-    private mutating func rebuildIndex() {
+    private mutating func rebuildLookup() {
         slots.removeAll { $0 == nil }
-        index = count > Self.scannedCountMax ? Index() : nil
-        if index != nil { for place in slots.indices { add(place) } }
+        lookup = count > Self.scannedCountMax ? Lookup() : nil
+        if lookup != nil { for index in slots.indices { add(index) } }
     }
 
-    private mutating func add(_ place: Int) {
-        let element = self[place]
-        index?.byID[UTF8Key(element.id)] = place
-        index?.byEventID[element.eventID] = place
-        if let due = element.dueMilliseconds { index?.deadlines.insert(Deadline(milliseconds: due, place: place)) }
+    private mutating func add(_ index: Int) {
+        let element = self[index]
+        lookup?.byID[UTF8Key(element.id)] = index
+        lookup?.byEventID[element.eventID] = index
+        if let due = element.dueMilliseconds { lookup?.deadlines.insert(Deadline(milliseconds: due, index: index)) }
     }
 
     private mutating func rebuildDeadlines() {
-        let deadlines = slots.indices.compactMap { place in
-            slots[place]?.dueMilliseconds.map { Deadline(milliseconds: $0, place: place) }
+        let deadlines = slots.indices.compactMap { index in
+            slots[index]?.dueMilliseconds.map { Deadline(milliseconds: $0, index: index) }
         }
-        index?.deadlines = Heap(deadlines)
+        lookup?.deadlines = Heap(deadlines)
     }
 
     private mutating func dropOldDeadlines() {
-        while let first = index?.deadlines.min, slots[first.place]?.dueMilliseconds != first.milliseconds {
-            index?.deadlines.removeMin()
+        while let first = lookup?.deadlines.min, slots[first.index]?.dueMilliseconds != first.milliseconds {
+            lookup?.deadlines.removeMin()
         }
     }
 }

@@ -18,9 +18,9 @@ struct RememberedRuns {
 
     mutating func didEnd(_ run: Execution) {
         endedByteCount += run.byteCount
-        var place = ended.count
-        while place > 0, ended[place - 1].endsAfter(run) { place -= 1 }
-        ended.insert(run, at: place)
+        var index = ended.count
+        while index > 0, ended[index - 1].endsAfter(run) { index -= 1 }
+        ended.insert(run, at: index)
     }
 }
 
@@ -42,7 +42,7 @@ extension ExecutionMachine {
             remembered.ended.removeFirst()
             run.isForgotten = true
             cache.didChange(run)
-            if run.isFunction { functionEffects.append(.forgotten(run.id)) }
+            if run.isSwiftWorkflow { functionEffects.append(.forgotten(run.id)) }
             remembered.endedByteCount -= run.byteCount
             remembered.byteCount -= run.byteCount
             remembered.newestForgotten = max(remembered.newestForgotten, run.id.index)

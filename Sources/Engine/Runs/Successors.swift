@@ -138,7 +138,7 @@ struct RunChain {
     }
 
     /// A Swift workflow may end without having noticed its cancellation.
-    private var endsChain: Bool { run.isFunction && run.state.isCancelRequested }
+    private var endsChain: Bool { run.isSwiftWorkflow && run.state.isCancelRequested }
 
     /// The next attempt, or the next run of a schedule.
     private func retry(
@@ -179,7 +179,7 @@ struct RunChain {
         if let timeout = asked.workflowRunTimeout, timeout.milliseconds > 0 { next.workflowRunTimeout = timeout }
         if let timeout = asked.workflowTaskTimeout, timeout.milliseconds > 0 { next.workflowTaskTimeout = timeout }
         // A Swift workflow has no way to pass its policy on, and an older chain may rely on keeping it.
-        if asked.retryPolicy != nil || run.state.hasCorrectedChain && !run.isFunction {
+        if asked.retryPolicy != nil || run.state.hasCorrectedChain && !run.isSwiftWorkflow {
             next.retryPolicy = asked.retryPolicy
         }
         next.workflowRunTimeout = Temporal.Duration(

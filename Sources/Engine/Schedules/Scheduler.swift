@@ -39,8 +39,8 @@ extension ExecutionMachine {
         lookUp(workflowID: chain.workflowID).map { $0.isRunning && $0.state.firstRunID == chain.firstRunID } ?? false
     }
 
-    package func workflowIDByteCountMax(isFunction: Bool) -> Int {
-        isFunction ? limits.identifierByteCountMax : Validation.nameByteCountMax
+    package func workflowIDByteCountMax(isSwiftWorkflow: Bool) -> Int {
+        isSwiftWorkflow ? limits.identifierByteCountMax : Validation.nameByteCountMax
     }
 
     /// Why the attributes cannot be those of a run in the namespace of the entry.

@@ -24,7 +24,7 @@ extension SwiftPart {
     }
 
     /// Another run continues this Swift run.
-    package var hasContinued: Bool { run.isFunction && run.state.status == .continuedAsNew }
+    package var hasContinued: Bool { run.isSwiftWorkflow && run.state.status == .continuedAsNew }
 
     /// The run that this one continues as new.
     package var previousRunID: String? {

@@ -21,7 +21,7 @@ package struct SwiftPart: RunPart {
     func didFetch() { run.swiftMemory.owner = activeOwner }
 
     func didChange(in engine: ExecutionMachine, _: inout Change) {
-        guard run.isFunction else { return }
+        guard run.isSwiftWorkflow else { return }
         engine.functionEffects.append(contentsOf: run.swiftMemory.effects)
         run.swiftMemory.effects.removeAll(keepingCapacity: true)
         guard activeOwner != run.swiftMemory.owner else { return }
@@ -31,7 +31,7 @@ package struct SwiftPart: RunPart {
     }
 
     func followHistory() {
-        guard run.isFunction, run.history.count > 0 else { return }
+        guard run.isSwiftWorkflow, run.history.count > 0 else { return }
         for id in 1...run.history.count { if let event = run.history.event(id) { follow(event) } }
         run.swiftMemory.effects = []
     }

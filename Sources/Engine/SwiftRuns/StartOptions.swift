@@ -86,7 +86,7 @@ extension Execution {
 
     /// The arguments of its start after the first one.
     package var furtherArguments: [Payload] {
-        guard !isFunction, case .workflowExecutionStartedEventAttributes(let start)? = history.event(1)?.attributes
+        guard !isSwiftWorkflow, case .workflowExecutionStartedEventAttributes(let start)? = history.event(1)?.attributes
         else { return [] }
         return (try? Temporal.Payloads(decoding: start.input))?.payloads.dropFirst().map { Payload($0) } ?? []
     }

@@ -21,7 +21,7 @@ package struct TimerPart: RunPart {
     func advance(_ change: inout Change) {
         let due = deadline
         while let first = run.timerMemory.firstDeadline, first.milliseconds == due {
-            let timer = run.timerMemory.remove(at: first.place)
+            let timer = run.timerMemory.remove(at: first.index)
             run.record(
                 [.timerFiredEventAttributes(.init(timerID: timer.timerID, startedEventID: timer.startedEventID))],
                 &change)
@@ -50,13 +50,13 @@ package struct TimerPart: RunPart {
     func add(_ timer: PendingTimer) { run.timerMemory.append(timer) }
 
     func remove(_ timer: PendingTimer) {
-        if let place = run.timerMemory.place(ofEvent: timer.startedEventID) { run.timerMemory.remove(at: place) }
+        if let index = run.timerMemory.index(ofEvent: timer.startedEventID) { run.timerMemory.remove(at: index) }
     }
 
     func cancel(_ timerID: String, _ completedID: Int64, _ change: borrowing Change) {
         var startedID: Int64 = 0
-        while let place = run.timerMemory.place(of: timerID, change.rules) {
-            let timer = run.timerMemory.remove(at: place)
+        while let index = run.timerMemory.index(of: timerID, change.rules) {
+            let timer = run.timerMemory.remove(at: index)
             if startedID == 0 { startedID = timer.startedEventID }
         }
         run.append(

@@ -12,10 +12,10 @@ extension UpdatePart {
             run.state.updates.removeLast()
             throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the update")
         }
-        let place = run.state.updates.count - 1
-        registerCallbacks(ofUpdateAt: place, change)
-        run.state.updates[place].request = nil
-        run.state.updates[place].acceptedEventID = run.history.nextEventID
+        let index = run.state.updates.count - 1
+        registerCallbacks(ofUpdateAt: index, change)
+        run.state.updates[index].request = nil
+        run.state.updates[index].acceptedEventID = run.history.nextEventID
         run.record(
             [
                 .workflowExecutionUpdateAcceptedEventAttributes(
@@ -28,28 +28,28 @@ extension UpdatePart {
     /// Completes the update that this record answers.
     func answerUpdate(_ answer: HistoryEvent, _ change: borrowing Change) {
         guard let updateID = run.function?.update(answeredBy: answer),
-            let place = run.state.updates.firstIndex(where: { $0.updateID == updateID })
+            let index = run.state.updates.firstIndex(where: { $0.updateID == updateID })
         else { return }
         let outcome: Temporal.Outcome.Value =
             answer.failure.isEmpty
             ? .success((answer.value ?? .null).list)
             : .failure(FunctionFailure(message: answer.failure, error: answer.value).encoded())
-        run.state.updates[place].completedEventID = run.append(
+        run.state.updates[index].completedEventID = run.append(
             .workflowExecutionUpdateCompletedEventAttributes(
                 .init(
                     meta: .init(updateID: updateID, identity: "raftoral"),
                     outcome: Temporal.Outcome(value: outcome).encoded(),
-                    acceptedEventID: run.state.updates[place].acceptedEventID)), change)
-        run.callbacks.trigger(of: run.state.updates[place], change)
+                    acceptedEventID: run.state.updates[index].acceptedEventID)), change)
+        run.callbacks.trigger(of: run.state.updates[index], change)
     }
 
     /// The callers of unread updates send them to the next run. It inherits the ids of the others like those of signals, so that a
     /// repeated call finds its way back here.
     func release(updates unread: Set<UTF8Key>, _ change: borrowing Change) {
-        for place in run.state.updates.indices {
-            let updateID = run.state.updates[place].updateID
+        for index in run.state.updates.indices {
+            let updateID = run.state.updates[index].updateID
             if unread.contains(UTF8Key(updateID)) {
-                run.state.updates[place].acceptedEventID = 0
+                run.state.updates[index].acceptedEventID = 0
             } else {
                 run.signals.remember(Self.inheritedUpdatePrefix + updateID, change)
             }

@@ -11,8 +11,8 @@ package struct UpdatePart: RunPart {
     var byteCount: Int { all.isEmpty ? 0 : all.reduce(0) { $0 + $1.byteCount } }
 
     func didClose(_: borrowing Change) {
-        for place in all.indices {
-            (run.state.updates[place].request, run.state.updates[place].attachedRequests) = (nil, [])
+        for index in all.indices {
+            (run.state.updates[index].request, run.state.updates[index].attachedRequests) = (nil, [])
         }
     }
 
@@ -30,10 +30,10 @@ package struct UpdatePart: RunPart {
         var request = asked.request ?? Temporal.Request()
         request.links = request.links.without(linksOf: request.completionCallbacks, change.rules)
         let updateID = request.meta?.updateID ?? ""
-        if let place = updateIndex(of: updateID, change.rules),
-            run.isRunning || run.state.updates[place].acceptedEventID > 0
+        if let index = updateIndex(of: updateID, change.rules),
+            run.isRunning || run.state.updates[index].acceptedEventID > 0
         {
-            if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: place, change) }
+            if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: index, change) }
             return
         }
         try requireRoom(for: request)
@@ -41,8 +41,8 @@ package struct UpdatePart: RunPart {
             WorkflowUpdate(
                 updateID: updateID, admittedIndex: change.index, request: request,
                 nexusContext: request.propagatedNexusSerializationContext))
-        if run.isFunction || !change.rules.discardsTasksSafely { run.endBackoff(change) }
-        if run.isFunction { return try accept(request, updateID, &change) }
+        if run.isSwiftWorkflow || !change.rules.discardsTasksSafely { run.endBackoff(change) }
+        if run.isSwiftWorkflow { return try accept(request, updateID, &change) }
         // A first task that is due has to stay, whatever becomes of the update.
         run.workflowTask.schedule(&change, isSpeculative: run.workflowTask.previousStartedEventID > 0)
     }
@@ -67,7 +67,9 @@ package struct UpdatePart: RunPart {
         }
         // The waiting updates travel with the first event, at least.
         let waiting = request.byteCount + waitingByteCount
-        guard run.isFunction || waiting + run.history.slice(from: 1, through: 1).count <= Validation.answerByteCountMax
+        guard
+            run.isSwiftWorkflow
+                || waiting + run.history.slice(from: 1, through: 1).count <= Validation.answerByteCountMax
         else {
             throw .exhausted("updates of \(waiting) bytes do not fit into one workflow task: try again later")
         }
@@ -104,9 +106,9 @@ package struct UpdatePart: RunPart {
         var isRepeated = run.workflowTask.isFailing
         guard change.rules.abortsUpdates else { return isRepeated }
         for update in delivered(with: task) where update.admittedEventID == 0 {
-            guard let place = updateIndex(of: update.updateID, change.rules) else { continue }
-            run.state.updates[place].failedTaskCount += 1
-            if run.state.updates[place].failedTaskCount >= Self.failedTaskCountMax { isRepeated = true }
+            guard let index = updateIndex(of: update.updateID, change.rules) else { continue }
+            run.state.updates[index].failedTaskCount += 1
+            if run.state.updates[index].failedTaskCount >= Self.failedTaskCountMax { isRepeated = true }
         }
         return isRepeated
     }
@@ -116,10 +118,10 @@ package struct UpdatePart: RunPart {
         guard change.rules.abortsUpdates, !change.injectedBugs.keepsBreakingUpdates else { return false }
         let updateIDs = delivered(with: task).filter { $0.admittedEventID == 0 }.map(\.updateID)
         for updateID in updateIDs {
-            guard let place = updateIndex(of: updateID, change.rules) else { continue }
-            run.state.updates[place].isSuspect = true
+            guard let index = updateIndex(of: updateID, change.rules) else { continue }
+            run.state.updates[index].isSuspect = true
             guard updateIDs.count == 1 else { continue }
-            run.state.updates.remove(at: place)
+            run.state.updates.remove(at: index)
             change.effects.append(.updateAborted(run.id.index, updateID: updateID))
         }
         return !updateIDs.isEmpty
@@ -149,30 +151,30 @@ package struct UpdatePart: RunPart {
         for message in messages {
             guard let answer = UpdateAnswer(message) else { return bad("message '\(message.id)' cannot be read") }
             let id = message.protocolInstanceID
-            let place = updateIndex(of: id, rules) ?? -1
-            let update = place < 0 ? nil : run.state.updates[place]
+            let index = updateIndex(of: id, rules) ?? -1
+            let update = index < 0 ? nil : run.state.updates[index]
             // A second outcome would be stored, too.
-            if rules.boundsState, answered.contains(place) { return bad("update '\(id)' has its outcome already") }
+            if rules.boundsState, answered.contains(index) { return bad("update '\(id)' has its outcome already") }
             switch answer {
             case .acceptance:
-                guard update?.phase == .admitted, accepted.insert(place).inserted else {
+                guard update?.phase == .admitted, accepted.insert(index).inserted else {
                     return bad("update '\(id)' does not wait to be accepted")
                 }
                 continue
             case .response(let response):
                 let isOpen =
-                    accepted.remove(place) != nil
+                    accepted.remove(index) != nil
                     || update?.phase == .accepted
                 guard isOpen else { return bad("update '\(id)' does not wait for its end") }
                 if rules.boundsState, response.outcome.count > Validation.eventByteCountMax {
                     return bad("the outcome of update '\(id)' exceeds size limit.")
                 }
             case .rejection:
-                guard update?.phase == .admitted, !rules.ordersUpdateAnswers || !accepted.contains(place) else {
+                guard update?.phase == .admitted, !rules.ordersUpdateAnswers || !accepted.contains(index) else {
                     return bad("update '\(id)' does not wait")
                 }
             }
-            answered.insert(place)
+            answered.insert(index)
         }
         let named = commands.compactMap(\.messageID)
         guard !named.isEmpty else { return nil }
@@ -184,36 +186,36 @@ package struct UpdatePart: RunPart {
 
     func apply(_ message: Temporal.Message, _ change: inout Change) {
         guard let answer = UpdateAnswer(message),
-            let place = updateIndex(of: message.protocolInstanceID, change.rules)
+            let index = updateIndex(of: message.protocolInstanceID, change.rules)
         else { return }
         // A run that has ended takes no more events.
         guard run.isRunning || answer.isRejection else { return }
         switch answer {
         case .acceptance(let acceptance):
             // After a reset the history has the request already.
-            let asked = run.state.updates[place].admittedEventID > 0 ? nil : run.state.updates[place].request
+            let asked = run.state.updates[index].admittedEventID > 0 ? nil : run.state.updates[index].request
             let accepted = Temporal.WorkflowExecutionUpdateAcceptedEventAttributes(
                 protocolInstanceID: message.protocolInstanceID,
                 acceptedRequestMessageID: acceptance.acceptedRequestMessageID,
                 acceptedRequestSequencingEventID: acceptance.acceptedRequestSequencingEventID,
                 acceptedRequest: asked?.encoded() ?? [])
-            run.state.updates[place].acceptedEventID = run.append(
+            run.state.updates[index].acceptedEventID = run.append(
                 .workflowExecutionUpdateAcceptedEventAttributes(accepted), change, links: asked?.links ?? [])
-            registerCallbacks(ofUpdateAt: place, change)
-            run.state.updates[place].request = nil
+            registerCallbacks(ofUpdateAt: index, change)
+            run.state.updates[index].request = nil
         case .response(let response):
-            run.state.updates[place].completedEventID = run.append(
+            run.state.updates[index].completedEventID = run.append(
                 .workflowExecutionUpdateCompletedEventAttributes(
                     Temporal.WorkflowExecutionUpdateCompletedEventAttributes(
                         meta: response.meta, outcome: response.outcome,
-                        acceptedEventID: run.state.updates[place].acceptedEventID)), change)
-            run.callbacks.trigger(of: run.state.updates[place], change)
-        case .rejection(let rejection): reject(place, rejection.failure, &change)
+                        acceptedEventID: run.state.updates[index].acceptedEventID)), change)
+            run.callbacks.trigger(of: run.state.updates[index], change)
+        case .rejection(let rejection): reject(index, rejection.failure, &change)
         }
     }
 
-    private func reject(_ place: Int, _ failure: [UInt8], _ change: inout Change) {
-        let update = run.state.updates.remove(at: place)
+    private func reject(_ index: Int, _ failure: [UInt8], _ change: inout Change) {
+        let update = run.state.updates.remove(at: index)
         // The update has callbacks if it was accepted before a reset.
         run.callbacks.trigger(of: update, change)
         change.effects.append(.updateRejected(run.id.index, updateID: update.updateID, failure: failure))
@@ -229,10 +231,10 @@ package struct UpdatePart: RunPart {
             failureInfo: .applicationFailureInfo(
                 Temporal.ApplicationFailureInfo(type: "UnprocessedUpdate", nonRetryable: true)))
         for id in updateIDs {
-            guard let place = updateIndex(of: id, change.rules), run.state.updates[place].acceptedEventID == 0 else {
+            guard let index = updateIndex(of: id, change.rules), run.state.updates[index].acceptedEventID == 0 else {
                 continue
             }
-            reject(place, failure.encoded(), &change)
+            reject(index, failure.encoded(), &change)
         }
     }
 
@@ -247,26 +249,26 @@ package struct UpdatePart: RunPart {
 
     /// A further request has the id of an update. Its caller gets the outcome at once if there is one.
     func attach(
-        _ request: Temporal.Request, toUpdateAt place: Int, _ change: borrowing Change
+        _ request: Temporal.Request, toUpdateAt index: Int, _ change: borrowing Change
     ) throws(ExecutionRejection) {
-        let update = run.state.updates[place]
+        let update = run.state.updates[index]
         let waiting = update.attachedRequests + [update.request].compactMap { $0 }
         guard run.isRunning, update.completedEventID == 0, !run.callbacks.hasCallbacks(of: request),
             !waiting.contains(where: { $0.requestID.isExactly(request.requestID) })
         else { return }
         try run.callbacks.requireRoom(for: request.completionCallbacks)
         guard update.acceptedEventID == 0 else { return run.callbacks.registerCallbacks(of: request, change) }
-        run.state.updates[place].attachedRequests.append(
+        run.state.updates[index].attachedRequests.append(
             .init(meta: request.meta, requestID: request.requestID, completionCallbacks: request.completionCallbacks))
     }
 
     /// Precondition: the update still has its request.
-    func registerCallbacks(ofUpdateAt place: Int, _ change: borrowing Change) {
-        if let request = run.state.updates[place].request { run.callbacks.registerCallbacks(of: request, change) }
-        for request in run.state.updates[place].attachedRequests {
+    func registerCallbacks(ofUpdateAt index: Int, _ change: borrowing Change) {
+        if let request = run.state.updates[index].request { run.callbacks.registerCallbacks(of: request, change) }
+        for request in run.state.updates[index].attachedRequests {
             run.callbacks.registerCallbacks(of: request, change)
         }
-        run.state.updates[place].attachedRequests = []
+        run.state.updates[index].attachedRequests = []
     }
 
     // MARK: - Resets
@@ -427,8 +429,8 @@ extension ExecutionState {
                     updateID: accepted.protocolInstanceID, acceptedEventID: id,
                     nexusContext: request?.propagatedNexusSerializationContext ?? []))
         case .workflowExecutionUpdateCompletedEventAttributes(let end):
-            for place in updates.indices where updates[place].acceptedEventID == end.acceptedEventID {
-                updates[place].completedEventID = id
+            for index in updates.indices where updates[index].acceptedEventID == end.acceptedEventID {
+                updates[index].completedEventID = id
             }
         default: return
         }

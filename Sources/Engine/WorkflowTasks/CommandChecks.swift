@@ -28,7 +28,7 @@ struct OpenIDs<Element: Pending> {
 
     private func key(_ id: String) -> Key { rules.comparesBytes ? .bytes(UTF8Key(id)) : .text(id) }
 
-    func contains(_ id: String) -> Bool { changed[key(id)] ?? (open.place(of: id, rules) != nil) }
+    func contains(_ id: String) -> Bool { changed[key(id)] ?? (open.index(of: id, rules) != nil) }
 
     func wasChanged(_ id: String) -> Bool { changed[key(id)] != nil }
 
@@ -55,7 +55,9 @@ extension WorkerCommands {
                     cause: .unhandledCommand, reason: "a command that ends the workflow has to be the last one")
             }
             // Swift workflows have limits of their own.
-            if !run.isFunction, let problem = Validation.command(command, change) ?? boundProblem(in: command, change) {
+            if !run.isSwiftWorkflow,
+                let problem = Validation.command(command, change) ?? boundProblem(in: command, change)
+            {
                 return problem
             }
             switch command.attributes {

@@ -11,9 +11,9 @@ extension ExecutionMachine {
             case .workflowTaskQueued(let index):
                 guard let run = cache[index], run.space === scope, let task = run.state.workflowTask,
                     !task.isStarted,
-                    let place = offers.firstIndex(where: { run.workflowTask.isQueued(for: $0, rules) })
+                    let match = offers.firstIndex(where: { run.workflowTask.isQueued(for: $0, rules) })
                 else { continue }
-                let offer = offers.remove(at: place)
+                let offer = offers.remove(at: match)
                 let start = ExecutionCommand.StartWorkflowTask(
                     run: index, scheduledEventID: task.scheduledEventID, attempt: task.attempt,
                     identity: offer.identity, requestID: offer.requestID, isFromStickyQueue: offer.isFromStickyQueue,
@@ -25,12 +25,12 @@ extension ExecutionMachine {
             case .activityQueued(let index, let scheduledEventID):
                 guard let run = cache[index],
                     let activity = run.activities.element(ofEvent: scheduledEventID),
-                    let place = offers.firstIndex(where: {
+                    let match = offers.firstIndex(where: {
                         $0.isForActivities && rules.isSame($0.queue, activity.attributes.taskQueue?.name ?? "")
                             && run.version.takes(activity, on: WorkerVersion($0.version))
                     })
                 else { continue }
-                let offer = offers.remove(at: place)
+                let offer = offers.remove(at: match)
                 let start = ExecutionCommand.StartActivity(
                     run: index, scheduledEventID: scheduledEventID, attempt: activity.attempt,
                     identity: offer.identity, requestID: offer.requestID, version: offer.version)

@@ -74,7 +74,7 @@ package struct WorkflowTaskPart: RunPart {
         let isEarly = change.now < run.state.firstTaskMilliseconds
         if isEarly, !change.rules.discardsTasksSafely || !run.updates.areWaiting { return }
         if run.state.firstTaskMilliseconds > 0, !run.slot.take(isEarly: isEarly, change) { return }
-        if run.isFunction { return run.swift.begin() }
+        if run.isSwiftWorkflow { return run.swift.begin() }
         if !isEarly { run.state.firstTaskMilliseconds = 0 }
         let isSpeculative = isSpeculative || isEarly
         let attempt = max(1, run.state.nextAttempt)

@@ -71,7 +71,7 @@ struct BatchPlanner {
                 Step(problem: "workflow '\(run.request.workflowID)' is not reset, because it has a newer run by now")
             ]
         }
-        if let milliseconds, last.id != run.id, last.isRunning, !last.isFunction,
+        if let milliseconds, last.id != run.id, last.isRunning, !last.isSwiftWorkflow,
             last.workflowTask.previousStartedEventID == 0,
             abs(last.state.executionMilliseconds - milliseconds) < Self.firstTaskMilliseconds
         {

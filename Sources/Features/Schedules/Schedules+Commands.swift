@@ -150,7 +150,8 @@ extension Schedules: Scheduler {
             let result = perform(.start(start))
             // A repeated entry finds its own run, which must not count for another action with the same workflow id.
             if rules.accountsForTimes, case .started(let run, _, _, _) = result, run != entry.index { break }
-            let room = engine.workflowIDByteCountMax(isFunction: start.function != nil) - advance.workflowID.utf8.count
+            let room =
+                engine.workflowIDByteCountMax(isSwiftWorkflow: start.function != nil) - advance.workflowID.utf8.count
             if case .refused(.alreadyStarted) = result, schedule.progress.renameTrigger(at: place, room: room) { break }
             rests = !schedule.progress.take(result, ofActionAt: place, execution, at: now, rules)
         case .cancel(let run):

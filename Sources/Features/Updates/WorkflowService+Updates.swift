@@ -19,7 +19,7 @@ extension WorkflowService {
             let input = Temporal.Input(name: request.name, args: run.arguments(request.input))
             let updateID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
             let asked = Temporal.Request(meta: .init(updateID: updateID, identity: "raftoral"), input: input.encoded())
-            guard !run.isFunction else { return send(asked, to: run, call) }
+            guard !run.isSwiftWorkflow else { return send(asked, to: run, call) }
             let update = Temporal.UpdateWorkflowExecutionRequest(workflowExecution: run.execution, request: asked)
             UpdateCalls(workflows: workflows, namespace: namespace).update(call, update, by: nil) {
                 UpdateOutcome($2).response

@@ -39,7 +39,7 @@ extension WorkflowService {
         of run: Execution, if isNeeded: Bool, _ call: any ServiceCall,
         _ body: @escaping (_ previous: Execution?, _ run: Execution) -> Void
     ) {
-        guard isNeeded, run.isFunction, let runID = run.swift.previousRunID else { return body(nil, run) }
+        guard isNeeded, run.isSwiftWorkflow, let runID = run.swift.previousRunID else { return body(nil, run) }
         runs.lookUp(.workflow(id: run.request.workflowID, runID: runID), in: namespace, for: call) { previous in
             // The run may have left memory during the read.
             runs.find(.index(run.id.index), in: namespace, for: call) { body(previous, $0) }
@@ -52,7 +52,7 @@ extension WorkflowService {
         applied: @escaping () -> Void
     ) {
         workflows.dispatcher.propose(command, in: namespace) { result in
-            guard run.isFunction, case .success(.refused(.notFound(let reason))) = result else {
+            guard run.isSwiftWorkflow, case .success(.refused(.notFound(let reason))) = result else {
                 if call.succeeded(result) != nil { applied() }
                 return
             }

@@ -29,7 +29,7 @@ extension WorkflowService {
             var cancel = Temporal.RequestCancelWorkflowExecutionRequest(
                 workflowExecution: run.execution, identity: "raftoral", reason: request.reason)
             // The run may continue as new before the command is applied.
-            if run.isFunction, run.isRunning { cancel.firstExecutionRunID = run.state.firstRunID }
+            if run.isSwiftWorkflow, run.isRunning { cancel.firstExecutionRunID = run.state.firstRunID }
             execute(.cancel(.init(request: cancel)), for: call)
         }
     }
@@ -102,5 +102,5 @@ extension WorkflowService {
 extension Execution {
     /// Swift code always takes one value. The handler of a worker takes none for an absent one: `null` would replace the default of
     /// its parameter, or fail to decode.
-    package func arguments(_ value: Payload?) -> [UInt8] { value?.list ?? (isFunction ? Payload.null.list : []) }
+    package func arguments(_ value: Payload?) -> [UInt8] { value?.list ?? (isSwiftWorkflow ? Payload.null.list : []) }
 }

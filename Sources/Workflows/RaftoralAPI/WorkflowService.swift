@@ -169,7 +169,7 @@ package struct WorkflowService: NamespaceService {
     func describe(_ call: any ServiceCall, _ request: DescribeWorkflowRequest) {
         find(request, stale: request.stale, call) { run in
             // An ended Swift run has its checkpoints only in its history.
-            guard run.isFunction, !run.isRunning else { return call.respond(run.ownDescription) }
+            guard run.isSwiftWorkflow, !run.isRunning else { return call.respond(run.ownDescription) }
             runs.withHistory(of: run, for: call) { call.respond(run.ownDescription) }
         }
     }

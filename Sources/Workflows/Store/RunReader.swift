@@ -58,7 +58,7 @@ package struct RunReader {
     package func run(_ index: LogIndex, byteCountMax: Int = .max) throws -> Execution? {
         guard let run = try runWithoutEvents(index)?.get() else { return nil }
         var pieces: [EventLog.Piece] = []
-        if run.isFunction || run.history.byteCount <= byteCountMax {
+        if run.isSwiftWorkflow || run.history.byteCount <= byteCountMax {
             pieces = try events(of: index, from: 1, byteCountMax: .max)
         } else {
             // A worker that has the run in its cache gets the events after its last task.

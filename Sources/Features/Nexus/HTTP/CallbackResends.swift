@@ -52,7 +52,7 @@ struct CallbackResends {
                 request.workflowID.isEmpty || request.workflowID.isExactly(run.request.workflowID)
             else { return false }
             let resend = ExecutionCommand.ResendCallbacks(run: index, origin: origin, dismisses: request.dismisses)
-            let count = run.state.places(for: resend).count
+            let count = run.state.callbackIndexes(for: resend).count
             if count > 0 { page.commands.append((resend, count)) }
             return true
         }

@@ -248,7 +248,7 @@ extension Workflows {
 
     /// Fails the call and returns false while nodes of release 0.2.0 would apply an entry without its versioning.
     package func hasDeployments(_ call: any ServiceCall) -> Bool {
-        if engine.rules.readsStore { return true }
+        if engine.rules.hasDeployments { return true }
         call.fail(.unavailable, "worker deployments wait until all nodes run this release: upgrade them")
         return false
     }

@@ -62,7 +62,7 @@ package struct ActivityCalls: FeatureCalls {
     private func describe(_ call: any ServiceCall, _ request: Temporal.DescribeActivityExecutionRequest) {
         let name = StandaloneName(.activity, id: request.activityID, runID: request.runID, in: request.namespaceName)
         workflows.awaitChange(of: name, after: request.longPollToken, for: call) { run, token in
-            var description = run.activityDescription(request)
+            var description = run.asActivity.activityDescription(request)
             description.longPollToken = token
             return description
         }
@@ -72,7 +72,7 @@ package struct ActivityCalls: FeatureCalls {
         guard let filter = lists.filter(request.query, call) else { return }
         lists.list(
             filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call,
-            row: { $0.activityListInfo.encoded() })
+            row: { $0.asActivity.activityListInfo.encoded() })
     }
 
     private func count(_ call: any ServiceCall, _ request: Temporal.CountActivityExecutionsRequest) {

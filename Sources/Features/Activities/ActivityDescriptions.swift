@@ -4,12 +4,12 @@ import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 // What descriptions and lists say of an activity without a workflow.
-extension Execution {
+extension StandaloneActivityRun {
     /// It has only its last attempt once it has ended.
-    private var activity: PendingActivity? { activities.element(ofEvent: 1) ?? state.abandonedActivities.first }
+    private var activity: PendingActivity? { run.activities.element(ofEvent: 1) ?? run.state.abandonedActivities.first }
 
     private var activityStatus: Temporal.ActivityExecutionStatus {
-        switch state.status {
+        switch run.state.status {
         case .completed: .completed
         case .failed: .failed
         case .canceled: .canceled
@@ -22,35 +22,36 @@ extension Execution {
     /// Needs no event.
     var activityListInfo: Temporal.ActivityExecutionListInfo {
         .init(
-            activityID: request.workflowID, runID: state.runID,
-            activityType: .init(name: request.workflowType?.name ?? ""),
-            scheduleTime: .at(state.startedMilliseconds), closeTime: .at(state.closedMilliseconds),
-            status: activityStatus, searchAttributes: request.searchAttributes ?? .init(),
-            taskQueue: request.taskQueue?.name ?? "", stateTransitionCount: isRunning ? 0 : state.transitionCount,
-            executionDuration: isRunning
-                ? nil : .init(milliseconds: max(0, state.closedMilliseconds - state.executionMilliseconds)),
-            executionTime: .at(state.executionMilliseconds))
+            activityID: run.request.workflowID, runID: run.state.runID,
+            activityType: .init(name: run.request.workflowType?.name ?? ""),
+            scheduleTime: .at(run.state.startedMilliseconds), closeTime: .at(run.state.closedMilliseconds),
+            status: activityStatus, searchAttributes: run.request.searchAttributes ?? .init(),
+            taskQueue: run.request.taskQueue?.name ?? "",
+            stateTransitionCount: run.isRunning ? 0 : run.state.transitionCount,
+            executionDuration: run.isRunning
+                ? nil : .init(milliseconds: max(0, run.state.closedMilliseconds - run.state.executionMilliseconds)),
+            executionTime: .at(run.state.executionMilliseconds))
     }
 
     func activityDescription(_ asked: Temporal.DescribeActivityExecutionRequest)
         -> Temporal.DescribeActivityExecutionResponse
     {
-        var response = Temporal.DescribeActivityExecutionResponse(runID: state.runID)
-        guard let activity, let first = history.event(1),
+        var response = Temporal.DescribeActivityExecutionResponse(runID: run.state.runID)
+        guard let activity, let first = run.history.event(1),
             case .activityTaskScheduledEventAttributes(let scheduled) = first.attributes
         else { return response }
         var info = activityInfo(activity)
         (info.header, info.userMetadata) = (scheduled.header, first.userMetadata)
-        info.links = first.links + standaloneActivity.attachedLinks.filter { !first.links.contains($0) }
-        let outcome = asked.includeOutcome || asked.includeLastFailure ? asActivity.outcome : nil
+        info.links = first.links + run.standaloneActivity.attachedLinks.filter { !first.links.contains($0) }
+        let outcome = asked.includeOutcome || asked.includeLastFailure ? outcome : nil
         if asked.includeHeartbeatDetails { info.heartbeatDetails = activity.heartbeatDetails }
         if asked.includeLastFailure {
             info.lastFailure = activity.lastFailure
-            let hasAttemptFailed = state.status == .failed || state.status == .timedOut && activity.isStarted
+            let hasAttemptFailed = run.state.status == .failed || run.state.status == .timedOut && activity.isStarted
             if hasAttemptFailed, case .failure(let failure) = outcome?.value { info.lastFailure = failure }
         }
         response.info = info
-        response.callbacks = callbacks.all.map { callback in
+        response.callbacks = run.callbacks.all.map { callback in
             let info = callback.info
             return .init(
                 trigger: .init(variant: .activityClosed(.init())),
@@ -67,13 +68,13 @@ extension Execution {
 
     /// Without payloads.
     private func activityInfo(_ activity: PendingActivity) -> Temporal.ActivityExecutionInfo {
-        let (listed, options, own) = (activityListInfo, activity.attributes, standaloneActivity)
-        let isBetweenAttempts = isRunning && activity.runState == .scheduled
+        let (listed, options, own) = (activityListInfo, activity.attributes, run.standaloneActivity)
+        let isBetweenAttempts = run.isRunning && activity.runState == .scheduled
         let closeTimeout = options.scheduleToCloseTimeout.milliseconds
         return .init(
             activityID: listed.activityID, runID: listed.runID, activityType: listed.activityType,
             status: listed.status,
-            runState: isRunning ? activity.runState : .unspecified, taskQueue: listed.taskQueue,
+            runState: run.isRunning ? activity.runState : .unspecified, taskQueue: listed.taskQueue,
             scheduleToCloseTimeout: options.scheduleToCloseTimeout,
             scheduleToStartTimeout: options.scheduleToStartTimeout,
             startToCloseTimeout: options.startToCloseTimeout, heartbeatTimeout: options.heartbeatTimeout,
@@ -86,10 +87,10 @@ extension Execution {
                 ? .init(milliseconds: max(0, activity.attemptMilliseconds - activity.endedMilliseconds)) : nil,
             lastAttemptCompleteTime: .at(activity.endedMilliseconds),
             nextAttemptScheduleTime: isBetweenAttempts && !activity.isQueued ? .at(activity.attemptMilliseconds) : nil,
-            priority: options.priority ?? [], stateTransitionCount: state.transitionCount,
+            priority: options.priority ?? [], stateTransitionCount: run.state.transitionCount,
             searchAttributes: listed.searchAttributes, canceledReason: own.cancellation?.reason ?? "",
             totalHeartbeatCount: own.heartbeatCount,
-            startDelay: .init(limit: state.executionMilliseconds - state.startedMilliseconds),
+            startDelay: .init(limit: run.state.executionMilliseconds - run.state.startedMilliseconds),
             executionTime: listed.executionTime, propagatedNexusSerializationContext: own.nexusContext,
             lastDeploymentVersion: WorkerVersion(activity.version).message?.encoded() ?? [])
     }

@@ -32,15 +32,15 @@ extension PendingCallback {
     }
 }
 
-extension Execution {
+extension CallbackPart {
     var callbackRows: [NexusRow] {
-        callbacks.openIndexes.compactMap { index in
-            state.callbacks[index].dueAttempt.map {
+        openIndexes.compactMap { index in
+            run.state.callbacks[index].dueAttempt.map {
                 NexusRow(
-                    lane: .init(namespace: state.namespace, endpoint: UTF8Key(state.callbacks[index].origin)),
+                    lane: .init(namespace: run.state.namespace, endpoint: UTF8Key(run.state.callbacks[index].origin)),
                     position: TaskPosition(
-                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: -Int64(index + 1)),
-                    path: state.callbacks[index].path)
+                        dueMilliseconds: $0.milliseconds, run: run.id.index, scheduledEventID: -Int64(index + 1)),
+                    path: run.state.callbacks[index].path)
             }
         }
     }
@@ -48,21 +48,21 @@ extension Execution {
     /// Returns nil unless an attempt is due.
     func task(ofCallback number: Int32) -> (DueAttempt, NexusTask)? {
         let index = Int(number) - 1
-        guard callbacks.openIndexes.contains(index), let due = state.callbacks[index].dueAttempt else { return nil }
+        guard openIndexes.contains(index), let due = run.state.callbacks[index].dueAttempt else { return nil }
         var task = NexusTask(request: .init(), timeoutMilliseconds: NexusTask.attemptMillisecondsMax)
         task.callback = CallbackTask(
-            callback: state.callbacks[index], outcome: callbacks.outcome(for: state.callbacks[index]),
-            namespace: namespace,
-            workflowID: request.workflowID, closedMilliseconds: state.closedMilliseconds)
+            callback: run.state.callbacks[index], outcome: outcome(for: run.state.callbacks[index]),
+            namespace: run.namespace,
+            workflowID: run.request.workflowID, closedMilliseconds: run.state.closedMilliseconds)
         return (due, task)
     }
 
     var failingCallbackRows: [TaskRow] {
-        callbacks.openIndexes.filter { state.callbacks[$0].attempts.endedCount >= 2 }.map { index in
-            let callback = state.callbacks[index]
-            let since = isRunning ? callback.registeredMilliseconds : state.closedMilliseconds
-            let position = TaskPosition(dueMilliseconds: since, run: id.index, scheduledEventID: Int64(index))
-            return TaskRow(state.namespace, kind: FailingCallbacks.kind, lane: callback.origin, position)
+        openIndexes.filter { run.state.callbacks[$0].attempts.endedCount >= 2 }.map { index in
+            let callback = run.state.callbacks[index]
+            let since = run.isRunning ? callback.registeredMilliseconds : run.state.closedMilliseconds
+            let position = TaskPosition(dueMilliseconds: since, run: run.id.index, scheduledEventID: Int64(index))
+            return TaskRow(run.state.namespace, kind: FailingCallbacks.kind, lane: callback.origin, position)
         }
     }
 }

@@ -116,7 +116,7 @@ final class NexusDispatcher: EffectJob {
     /// The run is in memory.
     private func follow(_ index: LogIndex) {
         guard let run = engine.cache[index] else { return }
-        let rows = engine.run(index) == nil ? [] : run.nexusRows
+        let rows = engine.run(index) == nil ? [] : run.operations.nexusRows
         for open in opens[index] ?? [] where open.attempt?.isTaken == false {
             if !rows.contains(where: { $0.position == open.position }) { close(open) }
         }
@@ -250,7 +250,7 @@ final class NexusDispatcher: EffectJob {
             }
         }
         let run = engine.run(index)
-        if let (due, task) = run?.task(ofCallback: open.position.callbackNumber) {
+        if let (due, task) = run?.callbacks.task(ofCallback: open.position.callbackNumber) {
             open.due = due
             return body(task)
         }

@@ -31,10 +31,10 @@ struct NexusRow: RunIndex, Sendable {
 
     static func addTaskRows(of run: Execution, to rows: inout [TaskRow]) {
         guard !run.state.operations.isEmpty || !run.state.callbacks.isEmpty else { return }
-        rows += run.nexusRows.map {
+        rows += run.operations.nexusRows.map {
             TaskRow($0.lane.namespace, kind: kind, lane: $0.lane.endpoint.text, $0.position, poll: .text($0.path))
         }
-        rows += run.failingCallbackRows
+        rows += run.callbacks.failingCallbackRows
     }
 
     /// Returns the lanes that have attempts. Each takes one seek.
@@ -66,16 +66,17 @@ struct NexusRow: RunIndex, Sendable {
     }
 }
 
-extension Execution {
-    var nexusRows: [NexusRow] { operationRows + callbackRows }
+extension OperationPart {
+    var nexusRows: [NexusRow] { operationRows + run.callbacks.callbackRows }
 
     private var operationRows: [NexusRow] {
-        state.operations.compactMap { operation in
-            operations.dueAttempt(of: operation).map {
+        run.state.operations.compactMap { operation in
+            dueAttempt(of: operation).map {
                 NexusRow(
-                    lane: .init(namespace: state.namespace, endpoint: UTF8Key(operation.endpointKey)),
+                    lane: .init(namespace: run.state.namespace, endpoint: UTF8Key(operation.endpointKey)),
                     position: TaskPosition(
-                        dueMilliseconds: $0.milliseconds, run: id.index, scheduledEventID: operation.scheduledEventID),
+                        dueMilliseconds: $0.milliseconds, run: run.id.index,
+                        scheduledEventID: operation.scheduledEventID),
                     path: "\(operation.scheduled.service)/\(operation.scheduled.operation)".shortened(
                         to: NexusRow.receiverPathByteCountMax))
             }

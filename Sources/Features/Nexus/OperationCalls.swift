@@ -44,10 +44,10 @@ struct OperationCalls {
     private func poll(_ call: any ServiceCall, _ request: Temporal.PollNexusOperationExecutionRequest) {
         let name = StandaloneName(.operation, id: request.operationID, runID: request.runID, in: request.namespaceName)
         switch request.waitStage {
-        case .unspecified, .closed: workflows.awaitEnd(of: name, for: call) { $0.operationProgress }
+        case .unspecified, .closed: workflows.awaitEnd(of: name, for: call) { $0.operations.operationProgress }
         case .started:
             workflows.awaitState(of: name, for: call) {
-                $0.state.operations.first?.isStarted == false ? nil : $0.operationProgress
+                $0.state.operations.first?.isStarted == false ? nil : $0.operations.operationProgress
             }
         case .unrecognized: call.fail(.invalidArgument, "wait_stage has an unknown value")
         }
@@ -56,7 +56,7 @@ struct OperationCalls {
     private func describe(_ call: any ServiceCall, _ request: Temporal.DescribeNexusOperationExecutionRequest) {
         let name = StandaloneName(.operation, id: request.operationID, runID: request.runID, in: request.namespaceName)
         workflows.awaitChange(of: name, after: request.longPollToken, for: call) { [workflows] run, token in
-            var description = run.operationDescription(request, now: workflows.group.milliseconds)
+            var description = run.operations.operationDescription(request, now: workflows.group.milliseconds)
             description.longPollToken = token
             return description
         }
@@ -66,7 +66,7 @@ struct OperationCalls {
         guard let filter = lists.filter(request.query, call) else { return }
         lists.list(
             filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call,
-            row: { $0.operationListInfo.encoded() })
+            row: { $0.operations.operationListInfo.encoded() })
     }
 
     private func count(_ call: any ServiceCall, _ request: Temporal.CountNexusOperationExecutionsRequest) {

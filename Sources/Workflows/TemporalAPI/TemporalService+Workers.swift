@@ -112,13 +112,17 @@ extension TemporalService {
 
     func recordActivityTaskHeartbeat(_ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest) {
         guard let token = token(request.taskToken, call) else { return }
-        record(.init(target: .init(token: token), details: request.details, identity: request.identity), for: call)
+        record(.init(target: .init(token: token), details: request.details, identity: request.identity), for: call) {
+            Temporal.RecordActivityTaskHeartbeatResponse(cancelRequested: $0, activityPaused: $1, activityReset: $2)
+        }
     }
 
     func recordActivityTaskHeartbeatById(
         _ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatByIdRequest
     ) {
-        record(.init(target: request.target, details: request.details, identity: request.identity), for: call)
+        record(.init(target: request.target, details: request.details, identity: request.identity), for: call) {
+            Temporal.RecordActivityTaskHeartbeatByIdResponse(cancelRequested: $0, activityPaused: $1, activityReset: $2)
+        }
     }
 
     func respondActivityTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedRequest)
@@ -136,12 +140,17 @@ extension TemporalService {
     func respondActivityTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedRequest) {
         guard let token = token(request.taskToken, call) else { return }
         end(.init(token: token), as: .failed, request.failure, request.lastHeartbeatDetails, by: request.identity, call)
+        {
+            Temporal.RespondActivityTaskFailedResponse(failures: [$0])
+        }
     }
 
     func respondActivityTaskFailedById(
         _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedByIdRequest
     ) {
-        end(request.target, as: .failed, request.failure, request.lastHeartbeatDetails, by: request.identity, call)
+        end(request.target, as: .failed, request.failure, request.lastHeartbeatDetails, by: request.identity, call) {
+            Temporal.RespondActivityTaskFailedByIdResponse(failures: [$0])
+        }
     }
 
     func respondActivityTaskCanceled(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledRequest) {
@@ -155,27 +164,28 @@ extension TemporalService {
         end(request.target, as: .canceled, request.details, by: request.identity, call)
     }
 
-    /// The responses to both forms of a heartbeat have the same fields.
-    private func record(_ heartbeat: ExecutionCommand.Heartbeat, for call: any ServiceCall) {
+    private func record(
+        _ heartbeat: ExecutionCommand.Heartbeat, for call: any ServiceCall,
+        response: @escaping (_ isCancelRequested: Bool, _ isPaused: Bool, _ isReset: Bool) -> any WireMessage
+    ) {
         execute(.heartbeat(heartbeat), for: call) { result in
             guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else { return nil }
-            return Temporal.RecordActivityTaskHeartbeatResponse(
-                cancelRequested: isCancelRequested, activityPaused: isPaused, activityReset: isReset)
+            return response(isCancelRequested, isPaused, isReset)
         }
     }
 
-    /// The response is empty unless a failure is too large. Both forms of that response have the same field.
+    /// The response is empty unless a failure is too large. Then `response` gets the failure that replaces it.
     private func end(
         _ target: ActivityTarget, as outcome: ActivityOutcome, _ content: [UInt8], _ heartbeatDetails: [UInt8] = [],
-        by identity: String, _ call: any ServiceCall
+        by identity: String, _ call: any ServiceCall, response: (([UInt8]) -> any WireMessage)? = nil
     ) {
         let end = ExecutionCommand.endActivity(
             .init(
                 target: target, identity: identity, outcome: outcome, content: content,
                 heartbeatDetails: heartbeatDetails))
-        guard outcome == .failed, content.count > Validation.payloadByteCountMax else { return execute(end, for: call) }
+        guard let response, content.count > Validation.payloadByteCountMax else { return execute(end, for: call) }
         let replacement = Temporal.Failure.tooLarge(content, isRetryable: false).encoded()
-        execute(end, for: call) { _ in Temporal.RespondActivityTaskFailedResponse(failures: [replacement]) }
+        execute(end, for: call) { _ in response(replacement) }
     }
 }
 

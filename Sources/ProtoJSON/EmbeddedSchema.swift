@@ -15,7 +15,7 @@ extension Schema {
         return Array(UnsafeBufferPointer(start: start, count: count))
     }
 
-    func temporal(_ name: String) throws(JSONFailure) -> MessageType {
+    package func temporal(_ name: String) throws(JSONFailure) -> MessageType {
         guard let type = messages["temporal.api." + name] else { throw JSONFailure("\(name) has no descriptor") }
         return type
     }
@@ -23,7 +23,7 @@ extension Schema {
 
 extension Transcoder {
     /// Protobuf's own JSON, without Temporal's shorthand for payloads.
-    static var exact: Transcoder {
+    package static var exact: Transcoder {
         var transcoder = Transcoder(schema: .embedded, requestByteCountMax: answerJSONByteCountMax)
         (transcoder.shorthandReading, transcoder.writesShorthand) = (.never, false)
         return transcoder

@@ -1,23 +1,23 @@
 import RaftoralBase
 
 /// Writes JSON value by value. Beyond its limit it writes nothing more.
-struct JSONWriter {
-    private(set) var bytes: [UInt8] = []
+package struct JSONWriter {
+    package private(set) var bytes: [UInt8] = []
     private let isPretty: Bool
     private let byteCountMax: Int
     private var depth = 0
     private var isAtFirst = true
     private var isAfterName = false
 
-    init(isPretty: Bool = false, byteCountMax: Int = .max) {
+    package init(isPretty: Bool = false, byteCountMax: Int = .max) {
         self.isPretty = isPretty
         self.byteCountMax = byteCountMax
     }
 
     var isFull: Bool { bytes.count >= byteCountMax }
 
-    mutating func beginObject() { begin(UInt8(ascii: "{")) }
-    mutating func endObject() { end(UInt8(ascii: "}")) }
+    package mutating func beginObject() { begin(UInt8(ascii: "{")) }
+    package mutating func endObject() { end(UInt8(ascii: "}")) }
     mutating func beginArray() { begin(UInt8(ascii: "[")) }
     mutating func endArray() { end(UInt8(ascii: "]")) }
 
@@ -58,7 +58,7 @@ struct JSONWriter {
         endName()
     }
 
-    mutating func name(_ name: String) {
+    package mutating func name(_ name: String) {
         string(name)
         endName()
     }
@@ -71,7 +71,7 @@ struct JSONWriter {
         isAfterName = true
     }
 
-    mutating func literal(_ text: ArraySlice<UInt8>) { if beginValue() { bytes.append(contentsOf: text) } }
+    package mutating func literal(_ text: ArraySlice<UInt8>) { if beginValue() { bytes.append(contentsOf: text) } }
     mutating func literal(_ text: String) { if beginValue() { bytes.append(contentsOf: text.utf8) } }
 
     mutating func string(escaped text: ArraySlice<UInt8>) {
@@ -87,7 +87,7 @@ struct JSONWriter {
         if isPlain { string(escaped: text) } else { string(String(decoding: text, as: UTF8.self)) }
     }
 
-    mutating func string(_ text: String) {
+    package mutating func string(_ text: String) {
         guard beginValue() else { return }
         bytes.append(UInt8(ascii: "\""))
         for byte in text.utf8 {
@@ -105,7 +105,7 @@ struct JSONWriter {
 
 extension JSONReader {
     /// Strings and numbers stay as they are written, so no integer loses a digit.
-    mutating func copyValue(to writer: inout JSONWriter) throws(JSONFailure) {
+    package mutating func copyValue(to writer: inout JSONWriter) throws(JSONFailure) {
         switch try kind() {
         case .object:
             try beginObject()
@@ -127,7 +127,7 @@ extension JSONReader {
     }
 
     /// Copies the remaining members of the open object.
-    mutating func copyMembers(to writer: inout JSONWriter, without dropped: [String] = []) throws(JSONFailure) {
+    package mutating func copyMembers(to writer: inout JSONWriter, without dropped: [String] = []) throws(JSONFailure) {
         while let name = try nextQuotedName() {
             if dropped.contains(where: { name.elementsEqual($0.utf8) }) {
                 try skipValue()

@@ -65,3 +65,8 @@ enum ScalarTexts {
         return isNegative ? -value : value
     }
 }
+
+/// Returns the time in the format of RFC 3339, in UTC.
+package func timestampText(milliseconds: Int64) -> String? {
+    ScalarTexts.text(timestamp: (milliseconds / 1000, Int32(milliseconds % 1000) * 1_000_000))
+}

@@ -3,7 +3,7 @@ import RaftoralProtobuf
 import RaftoralTransport
 
 /// A payload of Temporal's API, for which its JSON value may stand (temporalio/proposals, api/http-api.md, "Payload Formatting").
-struct ShorthandPayload {
+package struct ShorthandPayload {
     private static let messageTypeName = "_protoMessageType"
     /// Entries of `metadata` up to which an object in JSON is read as a payload in its full form.
     private static let metadataCountMax = 256
@@ -11,7 +11,7 @@ struct ShorthandPayload {
     private var metadata: [(name: String, value: ArraySlice<UInt8>)] = []
     private var data: ArraySlice<UInt8> = []
 
-    init(_ metadata: [(String, String)], data: [UInt8]) {
+    package init(_ metadata: [(String, String)], data: [UInt8]) {
         self.data = data[...]
         for (name, text) in metadata { add(name, text) }
     }
@@ -75,7 +75,7 @@ struct ShorthandPayload {
         guard let encoding = text("encoding"), hasData || !needsData || encoding == "binary/null" else { return nil }
     }
 
-    func write(to output: inout [UInt8]) {
+    package func write(to output: inout [UInt8]) {
         for (name, value) in metadata {
             let start = output.count
             output.appendField(MapEntryField.key, name.utf8)

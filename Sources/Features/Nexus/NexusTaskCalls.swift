@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralEngine
-import RaftoralProtoJSON
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows

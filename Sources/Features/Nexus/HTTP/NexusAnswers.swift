@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralProtoJSON
 import RaftoralTemporalMessages
 import RaftoralTransport
 

@@ -2,7 +2,6 @@ import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
 import RaftoralMessages
-import RaftoralProtoJSON
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralTransport

@@ -1,22 +1,23 @@
 import RaftoralBase
+import RaftoralProtoJSON
 import RaftoralProtobuf
 
 /// A payload of Temporal's API as the body of a Nexus request or response, with the media types that Temporal uses.
-package struct NexusContent {
+struct NexusContent {
     private static let wholePayload = "application/x-temporal-payload"
     private static let unknownEncoding = "unknown/nexus-content"
 
-    /// Empty: the message has no `Content-Type`.
-    package let type: String
-    package let body: [UInt8]
+    /// The type is empty if the message has no `Content-Type`.
+    let type: String
+    let body: [UInt8]
 
-    package init(type: String, body: [UInt8]) {
+    init(type: String, body: [UInt8]) {
         self.type = type
         self.body = body
     }
 
     /// A payload with more metadata than its media type can tell, such as an encrypted one, is sent whole.
-    package init(payload: [UInt8]) {
+    init(payload: [UInt8]) {
         let fields = NumberedFields(payload[...])
         let metadata = fields.parts(PayloadField.metadata)
         let text = { (name: String) in
@@ -43,14 +44,14 @@ package struct NexusContent {
         }
     }
 
-    /// It has one of the types for Temporal's own encodings, none of which a browser runs.
-    package var isInert: Bool {
+    /// The content has one of the types for Temporal's own encodings, none of which a browser runs.
+    var isInert: Bool {
         let known = ["", "application/json", "application/octet-stream", "application/x-protobuf", Self.wholePayload]
         // Of a list of types, browsers take the last.
         return known.contains(String(type.prefix { $0 != ";" })) && !type.contains(",")
     }
 
-    package func payload() throws(JSONFailure) -> [UInt8] {
+    func payload() throws(JSONFailure) -> [UInt8] {
         let parts = type.split(separator: ";").map { $0.filter { !" \t\"".contains($0) } }
         let parameter = { (name: String) in
             parts.first { $0.lowercased().hasPrefix(name + "=") }.map { String($0.dropFirst(name.count + 1)) }
@@ -58,7 +59,7 @@ package struct NexusContent {
         var metadata = [("encoding", Self.unknownEncoding)] + (type.isEmpty ? [] : [("type", type)])
         switch (parts.first?.lowercased(), parameter("message-type")) {
         case (Self.wholePayload, _):
-            // One that workers cannot decode would fail every task of the workflow.
+            // A payload that workers cannot decode would fail every task of the workflow.
             _ = try Transcoder.exact.json(Schema.embedded.temporal("common.v1.Payload"), message: body)
             return body
         case (nil, _) where body.isEmpty: metadata = [("encoding", "binary/null")]

@@ -14,6 +14,7 @@ let imports: KeyValuePairs = [
     "Protobuf": "CProtobuf Glibc",
     "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
     "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
+    "Generated/EngineMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages CEngineMessages",
     "Access": "Transport Messages",
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
@@ -169,6 +170,7 @@ let package = Package(
         shims("CSystemShims/COpenSSLShims", "COpenSSL"),
         shims("Sources/Generated/CMessages", "CProtobuf"),
         shims("Sources/Generated/CTemporalMessages", "CProtobuf CRequestCheck"),
+        shims("Sources/Generated/CEngineMessages", "CProtobuf CTemporalMessages"),
         shims("Sources/Generated/CPublicAPI"),
         .target(name: "RaftoralPage", path: "Sources/Page", exclude: ["files"]),
 

@@ -44,9 +44,23 @@ generate() { # generate PROTO C SWIFT [OTHER…]
     PYTHONDONTWRITEBYTECODE=1 python3 scripts/messages "$out/descriptors" "$1/swift.toml" "$out"
     # By the names that the descriptors have.
     protoc-c --descriptor_set_in="$out/protoc-c.descriptors" --c_out="$out/c" "${files[@]##*/}"
-    place "$out/c" "$2" '*.pb-c.c'
-    place "$out/c" "$2/include" '*.pb-c.h'
-    place "$out/messages" "$3" '*.pb.swift'
+    local module
+    for module in "$out"/modules/*; do
+        [ -d "$module" ] || continue
+        place_module "$module" "$out/c" "${2%/*}/C${module##*/}" "${3%/*}/${module##*/}"
+    done
+    place_module "$out/messages" "$out/c" "$2" "$3"
+}
+
+# Places the fresh Swift files of one module, and the C files that come from the same .proto files.
+place_module() { # place_module FRESH_SWIFT FRESH_C C SWIFT
+    local file
+    for file in "$2"/*; do
+        [ ! -e "$1/$(basename "${file%.pb-c.?}").pb.swift" ] || cp "$file" "$1"
+    done
+    place "$1" "$3" '*.pb-c.c'
+    place "$1" "$3/include" '*.pb-c.h'
+    place "$1" "$4" '*.pb.swift'
 }
 
 # Makes NAME.c and include/NAME.h in the folder C, whose FUNCTION returns the bytes of a FileDescriptorSet.
@@ -109,6 +123,6 @@ mkdir "$fresh/methods"
 python3 -B scripts/messages/methods.py "$fresh/descriptors.bin" proto/methods.toml >"$fresh/methods/Methods.swift"
 place "$fresh/methods" $generated/Messages Methods.swift
 mkdir "$fresh/commands"
-python3 -B scripts/messages/commands.py $generated/TemporalMessages >"$fresh/commands/CommandSwitches.swift"
+python3 -B scripts/messages/commands.py $generated/EngineMessages >"$fresh/commands/CommandSwitches.swift"
 place "$fresh/commands" Sources/Engine/Generated CommandSwitches.swift
 exit $outdated

@@ -3,7 +3,8 @@
 usage: python3 scripts/messages DESCRIPTORS TABLE FOLDER
 
 DESCRIPTORS is what protoc writes with --include_source_info --descriptor_set_out, TABLE a file like proto/swift.toml.
-Each .proto file with messages becomes NAME.pb.swift in FOLDER/messages.
+Each .proto file with messages becomes NAME.pb.swift in FOLDER/messages, or in FOLDER/modules/MODULE if the table gives its
+package a module.
 FOLDER/protoc-c.descriptors is what protoc-c can read.
 """
 
@@ -13,7 +14,7 @@ import sys
 from pathlib import Path
 
 import descriptors
-from schema import Schema, SchemaError
+from schema import Module, Schema, SchemaError
 from swift import HEADER, Writer
 
 
@@ -25,18 +26,21 @@ def main(arguments: list[str]) -> int:
     files = descriptors.read(source.read_bytes())
     (folder / "protoc-c.descriptors").write_bytes(descriptors.without_optional(source.read_bytes()))
 
-    def write(name: str, origin: str, imports: list[str], text: str) -> None:
+    def write(module: Module, name: str, origin: str, text: str) -> None:
         if text:
-            lines = [HEADER.format(origin=origin), *(f"import {module}" for module in imports), "", text.rstrip(), ""]
-            (folder / name).write_text("\n".join(lines))
+            lines = [HEADER.format(origin=origin), *(f"import {other}" for other in module.imports), "", text.rstrip(), ""]
+            (folder / module.folder).mkdir(parents=True, exist_ok=True)
+            (folder / module.folder / f"{name}.pb.swift").write_text("\n".join(lines))
 
     try:
         schema = Schema(files, table)
         writer = Writer(schema)
         for file in files:
             name = file.name.removesuffix(".proto").replace("/", "_")
-            write(f"messages/{name}.pb.swift", file.name, schema.imports, writer.messages(file))
-        write(f"messages/{schema.list_name}.pb.swift", "proto/", schema.imports, writer.all_messages(files))
+            write(schema.module(file), name, file.name, writer.messages(file))
+        for module in (schema.main_module, *schema.modules.values()):
+            members = [file for file in files if schema.module(file) is module]
+            write(module, module.list_name, "proto/", writer.all_messages(module.list_name, members))
     except SchemaError as error:
         print(f"{table}: {error}", file=sys.stderr)
         return 1

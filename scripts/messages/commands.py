@@ -2,7 +2,7 @@
 
 usage: python3 scripts/messages/commands.py FOLDER
 
-FOLDER has the Swift code that was generated from proto/temporal.
+FOLDER has the Swift code that was generated from proto/temporal/engine.proto.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ MEMBERS = {
 def main(folder: Path) -> None:
     code = "".join(path.read_text() for path in sorted(folder.glob("*.pb.swift")))
     cases = re.findall(r"^    case (\w+)\(ExecutionCommand\.\w+\)$", code, re.MULTILINE)
-    lines = [HEADER.format(origin="proto/temporal/engine.proto").rstrip(), "import RaftoralTemporalMessages", "", "extension ExecutionCommand {"]
+    lines = [HEADER.format(origin="proto/temporal/engine.proto").rstrip(), "import RaftoralEngineMessages", "", "extension ExecutionCommand {"]
     for declaration, value in MEMBERS.items():
         lines += [f"    {declaration} {{", "        switch self {"]
         lines += [f"        case .{case}(let command): {value}" for case in cases]

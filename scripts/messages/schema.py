@@ -15,6 +15,17 @@ class SchemaError(Exception):
 
 
 @dataclass
+class Module:
+    """A Swift module of generated messages."""
+
+    # Where its files are written, below the output folder.
+    folder: str
+    imports: list[str]
+    # The name of the enum that lists its messages.
+    list_name: str
+
+
+@dataclass
 class Section:
     """What proto/swift.toml says of one package."""
 
@@ -34,9 +45,12 @@ class Section:
 class Schema:
     def __init__(self, files: list[proto.File], table: Path) -> None:
         content = tomllib.loads(table.read_text())
-        self.imports: list[str] = content.pop("imports")
-        # Of the enum that lists all messages.
-        self.list_name: str = content.pop("list")
+        self.main_module = Module("messages", content.pop("imports"), content.pop("list"))
+        # The packages that have a module of their own, which imports the main module.
+        self.modules = {
+            package: Module(f"modules/{item['name']}", sorted(self.main_module.imports + item["imports"]), f"All{item['name']}")
+            for package, item in content.pop("modules", {}).items()
+        }
         # What whole messages conform to.
         self.protocol: str = content.pop("protocol", "WireMessage")
         # Enums of large alternatives. Each value is on the heap, so a copy costs one reference.
@@ -65,6 +79,9 @@ class Schema:
 
     def section(self, package: str) -> Section:
         return self.sections.get(package.split(".")[0], Section())
+
+    def module(self, file: proto.File) -> Module:
+        return self.modules.get(file.package, self.main_module)
 
     def swift_name(self, full_name: str) -> str:
         package = (self.messages.get(full_name) or self.enums[full_name]).package

@@ -55,7 +55,7 @@ class Writer:
             lines += self.paths(service)
         return "\n".join(lines)
 
-    def all_messages(self, files: list[proto.File]) -> str:
+    def all_messages(self, list_name: str, files: list[proto.File]) -> str:
         """For tests, which so need no line for a new message."""
         names = [
             self.schema.swift[message.full_name]
@@ -63,10 +63,10 @@ class Writer:
             for message in file.messages
             if not message.is_map_entry and self.is_whole(message)
         ]
-        lines = ["/// Every message, for tests.", f"package enum {self.schema.list_name} {{"]
+        lines = ["/// Every message, for tests.", f"package enum {list_name} {{"]
         lines.append("    package static let types: [any ProtobufMessage.Type] = [")
         lines += [*(f"        {name}.self," for name in names), "    ]", "}", ""]
-        namespaces = {section.namespace for section in self.schema.sections.values() if section.namespace}
+        namespaces = {self.schema.section(file.package).namespace for file in files} - {""}
         return "\n".join([*lines, *(f"public enum {name} {{}}" for name in sorted(namespaces))])
 
     def is_whole(self, message: proto.Message) -> bool:

@@ -2,9 +2,11 @@
 // swift-format-ignore-file
 
 import RaftoralBase
+import RaftoralCEngineMessages
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
+import RaftoralTemporalMessages
 
 public struct DeploymentRecord: ComparedByEncoding {
     /// Its number.

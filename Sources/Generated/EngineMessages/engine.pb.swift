@@ -2,9 +2,11 @@
 // swift-format-ignore-file
 
 import RaftoralBase
+import RaftoralCEngineMessages
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
+import RaftoralTemporalMessages
 
 /// What waits in a queue. The numbers are those of the state store.
 public enum QueueKind: ProtobufEnum {

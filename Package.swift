@@ -15,6 +15,7 @@ let imports: KeyValuePairs = [
     "Generated/Messages": "Protobuf Raft CProtobuf CMessages",
     "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
     "Generated/EngineMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages CEngineMessages",
+    "Generated/OperatorMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages",
     "Access": "Transport Messages",
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",

@@ -46,21 +46,23 @@ generate() { # generate PROTO C SWIFT [OTHER…]
     protoc-c --descriptor_set_in="$out/protoc-c.descriptors" --c_out="$out/c" "${files[@]##*/}"
     local module
     for module in "$out"/modules/*; do
-        [ -d "$module" ] || continue
-        place_module "$module" "$out/c" "${2%/*}/C${module##*/}" "${3%/*}/${module##*/}"
+        [ ! -d "$module" ] || place_module "$module" "$out/c" "${2%/*}/C${module##*/}" "${3%/*}/${module##*/}"
     done
-    place_module "$out/messages" "$out/c" "$2" "$3"
+    place "$out/c" "$2" '*.pb-c.c'
+    place "$out/c" "$2/include" '*.pb-c.h'
+    place "$out/messages" "$3" '*.pb.swift'
 }
 
-# Places the fresh Swift files of one module, and the C files that come from the same .proto files.
+# Places a module that swift.toml splits off. If the folder C exists, it takes the C files of the module's .proto files.
 place_module() { # place_module FRESH_SWIFT FRESH_C C SWIFT
     local file
+    place "$1" "$4" '*.pb.swift'
+    [ -d "$3" ] || return 0
     for file in "$2"/*; do
-        [ ! -e "$1/$(basename "${file%.pb-c.?}").pb.swift" ] || cp "$file" "$1"
+        [ ! -e "$1/$(basename "${file%.pb-c.?}").pb.swift" ] || mv "$file" "$1"
     done
     place "$1" "$3" '*.pb-c.c'
     place "$1" "$3/include" '*.pb-c.h'
-    place "$1" "$4" '*.pb.swift'
 }
 
 # Makes NAME.c and include/NAME.h in the folder C, whose FUNCTION returns the bytes of a FileDescriptorSet.

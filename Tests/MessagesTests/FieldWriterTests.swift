@@ -16,7 +16,9 @@ final class FieldWriterTests: XCTestCase {
     /// Replicas of all releases must encode an event alike, and releases up to 0.2.0 pack with protobuf-c.
     func test_everyMessageHasTheBytesThatProtobufCPacks() throws {
         var comparedCount = 0
-        let types = AllMessages.types + AllTemporalMessages.types + AllEngineMessages.types + AllTestMessages.types
+        let types =
+            AllMessages.types + AllTemporalMessages.types + AllEngineMessages.types + AllOperatorMessages.types
+            + AllTestMessages.types
         for type in types {
             let (message, descriptor) = (MessageUnderTest(type), type.descriptor)
             for seed in 0..<UInt64(30) {

@@ -1,5 +1,6 @@
 """scripts/messages refuses what has no form in Swift, and says what to do."""
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -93,3 +94,30 @@ def test_each_method_needs_its_own_role(generate, tmp_path, rows, problem):
     command = [sys.executable, GENERATOR / "methods.py", tmp_path / "descriptors", tmp_path / "methods.toml"]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 1 and problem in result.stderr
+
+
+CALLS = """
+message Shared {}
+message Detail {}
+message Wanted {}
+message RunRequest { Shared shared = 1; }
+message RunResponse {}
+message ListRequest {}
+message ListResponse { Shared shared = 1; Detail detail = 2; Wanted wanted = 3; }
+service Runs { rpc Run(RunRequest) returns (RunResponse); rpc List(ListRequest) returns (ListResponse); }
+"""
+RARE_MODULE = TABLE + '[modules.Rare]\nimports = []\ncalls = ["Li*"]\n'
+
+
+def test_a_module_takes_what_only_its_calls_need(generate, tmp_path):
+    error, main = generate(CALLS, RARE_MODULE + 'except = ["Wanted"]')
+    assert not error
+    rare = (tmp_path / "modules/Rare/some.pb.swift").read_text()
+    assert re.findall(r"public struct (\w+)", main) == ["Shared", "Wanted", "RunRequest", "RunResponse"]
+    assert re.findall(r"public struct (\w+)", rare) == ["Detail", "ListRequest", "ListResponse"]
+    assert re.findall(r"(\w+): MethodRequest", rare) == ["ListRequest"]
+
+
+def test_an_exception_that_names_no_type(generate):
+    error, _ = generate(CALLS, RARE_MODULE + 'except = ["Gone"]')
+    assert "`except` names Gone, but no type has this name in Swift" in error

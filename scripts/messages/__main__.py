@@ -3,8 +3,8 @@
 usage: python3 scripts/messages DESCRIPTORS TABLE FOLDER
 
 DESCRIPTORS is what protoc writes with --include_source_info --descriptor_set_out, TABLE a file like proto/swift.toml.
-Each .proto file with messages becomes NAME.pb.swift in FOLDER/messages, or in FOLDER/modules/MODULE if the table gives its
-package a module.
+Each .proto file with messages becomes NAME.pb.swift in FOLDER/messages. What the table assigns to another module is
+written to FOLDER/modules/MODULE.
 FOLDER/protoc-c.descriptors is what protoc-c can read.
 """
 
@@ -34,13 +34,11 @@ def main(arguments: list[str]) -> int:
 
     try:
         schema = Schema(files, table)
-        writer = Writer(schema)
-        for file in files:
-            name = file.name.removesuffix(".proto").replace("/", "_")
-            write(schema.module(file), name, file.name, writer.messages(file))
-        for module in (schema.main_module, *schema.modules.values()):
-            members = [file for file in files if schema.module(file) is module]
-            write(module, module.list_name, "proto/", writer.all_messages(module.list_name, members))
+        for module in schema.modules:
+            writer = Writer(schema, module)
+            for file in files:
+                write(module, file.name.removesuffix(".proto").replace("/", "_"), file.name, writer.messages(file))
+            write(module, module.list_name, "proto/", writer.all_messages(files))
     except SchemaError as error:
         print(f"{table}: {error}", file=sys.stderr)
         return 1

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import tomllib
+from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 import descriptors as proto
@@ -23,6 +25,8 @@ class Module:
     imports: list[str]
     # The name of the enum that lists its messages.
     list_name: str
+    # The full names of its messages, enums and services.
+    members: set[str]
 
 
 @dataclass
@@ -45,12 +49,9 @@ class Section:
 class Schema:
     def __init__(self, files: list[proto.File], table: Path) -> None:
         content = tomllib.loads(table.read_text())
-        self.main_module = Module("messages", content.pop("imports"), content.pop("list"))
-        # The packages that have a module of their own, which imports the main module.
-        self.modules = {
-            package: Module(f"modules/{item['name']}", sorted(self.main_module.imports + item["imports"]), f"All{item['name']}")
-            for package, item in content.pop("modules", {}).items()
-        }
+        services = {service.full_name for file in files for service in file.services}
+        self.main_module = Module("messages", content.pop("imports"), content.pop("list"), services)
+        module_rules = content.pop("modules", {})
         # What whole messages conform to.
         self.protocol: str = content.pop("protocol", "WireMessage")
         # Enums of large alternatives. Each value is on the heap, so a copy costs one reference.
@@ -74,14 +75,47 @@ class Schema:
         self.always_sent = {
             self.message_with(name, rule): rule for section in self.sections.values() for name, rule in section.always_sent.items()
         }
+        self.methods = [method for file in files for service in file.services for method in service.methods]
+        self.main_module.members.update(self.swift)
+        self.modules = [self.main_module]
+        for name, rule in module_rules.items():
+            members = self.of_package(rule["package"]) if "package" in rule else self.only_of_calls(rule["calls"], rule["except"])
+            self.modules.append(Module(f"modules/{name}", sorted(self.main_module.imports + rule["imports"]), f"All{name}", members))
+            self.main_module.members -= members
+
+    # Which module has what
+
+    def of_package(self, package: str) -> set[str]:
+        return {name for name in self.swift if (self.messages.get(name) or self.enums[name]).package == package}
+
+    def only_of_calls(self, patterns: list[str], exceptions: list[str]) -> set[str]:
+        """The types that the matching calls need, and that neither another call, another type nor an exception needs."""
+        if unknown := sorted(set(exceptions) - set(self.swift.values())):
+            raise SchemaError(f"`except` names {unknown[0]}, but no type has this name in Swift")
+        matching = [method for method in self.methods if any(fnmatchcase(method.name, pattern) for pattern in patterns)]
+        candidates = self.needed_by(method.request for method in matching)
+        others = [name for name, swift in self.swift.items() if name not in candidates or swift in exceptions]
+        others += [method.request for method in self.methods if method not in matching]
+        return candidates - self.needed_by(others)
+
+    def needed_by(self, names: Iterable[str]) -> set[str]:
+        """A type needs itself, the types of its fields and the message that it is nested in. A request also needs its response."""
+        needed: set[str] = set()
+        pending = list(names)
+        while pending:
+            name = pending.pop()
+            if name in self.swift and name not in needed:
+                needed.add(name)
+                pending.append(name.rpartition(".")[0])
+                pending += [method.response for method in self.methods if method.request == name]
+                if name in self.messages:
+                    pending += [item.type_name for item in self.messages[name].fields]
+        return needed
 
     # What is named
 
     def section(self, package: str) -> Section:
         return self.sections.get(package.split(".")[0], Section())
-
-    def module(self, file: proto.File) -> Module:
-        return self.modules.get(file.package, self.main_module)
 
     def swift_name(self, full_name: str) -> str:
         package = (self.messages.get(full_name) or self.enums[full_name]).package

@@ -7,7 +7,7 @@ from itertools import groupby
 
 import descriptors as proto
 from names import c_field, c_function, c_type, enum_cases, lower_camel, quoted
-from schema import Schema
+from schema import Module, Schema
 from values import Choice, Property, Values
 
 HEADER = """\
@@ -37,17 +37,18 @@ def within(name: str, lines: list[str]) -> list[str]:
 
 
 class Writer:
-    def __init__(self, schema: Schema) -> None:
+    def __init__(self, schema: Schema, module: Module) -> None:
         self.schema = schema
+        self.module = module
         self.values = Values(schema)
 
     def messages(self, file: proto.File) -> str:
         lines: list[str] = []
         for enum in file.enums:
-            if not self.schema.is_declared(enum):
+            if enum.full_name in self.module.members and not self.schema.is_declared(enum):
                 lines += [*self.enum(enum), ""]
         for message in file.messages:
-            if not message.is_map_entry:
+            if message.full_name in self.module.members and not message.is_map_entry:
                 if not self.schema.is_declared(message):
                     lines += self.declaration(message)
                 lines += [*self.coding(message), ""]
@@ -55,18 +56,20 @@ class Writer:
             lines += self.paths(service)
         return "\n".join(lines)
 
-    def all_messages(self, list_name: str, files: list[proto.File]) -> str:
+    def all_messages(self, files: list[proto.File]) -> str:
         """For tests, which so need no line for a new message."""
         names = [
             self.schema.swift[message.full_name]
             for file in files
             for message in file.messages
-            if not message.is_map_entry and self.is_whole(message)
+            if message.full_name in self.module.members and not message.is_map_entry and self.is_whole(message)
         ]
-        lines = ["/// Every message, for tests.", f"package enum {list_name} {{"]
+        lines = ["/// Every message, for tests.", f"package enum {self.module.list_name} {{"]
         lines.append("    package static let types: [any ProtobufMessage.Type] = [")
         lines += [*(f"        {name}.self," for name in names), "    ]", "}", ""]
-        namespaces = {self.schema.section(file.package).namespace for file in files} - {""}
+        if self.module is not self.schema.main_module:
+            return "\n".join(lines)
+        namespaces = {section.namespace for section in self.schema.sections.values() if section.namespace}
         return "\n".join([*lines, *(f"public enum {name} {{}}" for name in sorted(namespaces))])
 
     def is_whole(self, message: proto.Message) -> bool:
@@ -259,11 +262,13 @@ class Writer:
     def paths(self, service: proto.Service) -> list[str]:
         """They stand beside the messages, because clients need them too."""
         name, methods = self.methods(service)
-        lines = [f"/// The paths of `{service.full_name}`.", f"public enum {name}Path {{"]
-        lines += [f'    public static let {quoted(method)} = "{item.path}"' for method, item in methods]
-        lines += ["}", ""]
+        lines: list[str] = []
+        if service.full_name in self.module.members:
+            lines += [f"/// The paths of `{service.full_name}`.", f"public enum {name}Path {{"]
+            lines += [f'    public static let {quoted(method)} = "{item.path}"' for method, item in methods]
+            lines += ["}", ""]
         for method, item in methods:
-            if not item.is_streaming:
+            if item.request in self.module.members and not item.is_streaming:
                 lines += self.request(item, f"{name}Path.{method}")
         return lines
 

@@ -7,55 +7,6 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 
 extension Temporal {
-    public struct BatchOperationInfo: ComparedByEncoding {
-        public var jobID: String
-        public var state: Temporal.BatchOperationState
-        public var startTime: Temporal.Timestamp?
-        public var closeTime: Temporal.Timestamp?
-        public var operationType: Temporal.BatchOperationType
-
-        public init(jobID: String = "", state: Temporal.BatchOperationState = .unspecified, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, operationType: Temporal.BatchOperationType = .unspecified) {
-            self.jobID = jobID
-            self.state = state
-            self.startTime = startTime
-            self.closeTime = closeTime
-            self.operationType = operationType
-        }
-    }
-}
-
-extension Temporal.BatchOperationInfo: ProtobufMessage {
-    public typealias Raw = Temporal__Api__Batch__V1__BatchOperationInfo
-    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__batch__v1__batch_operation_info__init(raw) }
-    public static var protobufName: StaticString { "temporal.api.batch.v1.BatchOperationInfo" }
-    public static func unpack(
-        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
-    ) -> UnsafeMutablePointer<Raw>? { temporal__api__batch__v1__batch_operation_info__unpack(allocator, bytes.count, bytes.baseAddress) }
-
-    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
-        self = try FieldReader.decode(bytes)
-    }
-    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
-
-    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init(
-            jobID: try FieldReader.text(raw.pointee.job_id, "temporal.api.batch.v1.BatchOperationInfo.job_id"),
-            state: Temporal.BatchOperationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)),
-            startTime: try FieldReader.message(raw.pointee.start_time),
-            closeTime: try FieldReader.message(raw.pointee.close_time),
-            operationType: Temporal.BatchOperationType(rawValue: Int32(truncatingIfNeeded: raw.pointee.operation_type.rawValue)))
-    }
-
-    public func write(to writer: inout FieldWriter) {
-        if self.operationType.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.operationType.rawValue)) }
-        if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
-        if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
-        if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
-        if !self.jobID.isEmpty { writer.text(1, self.jobID) }
-    }
-}
-
-extension Temporal {
     public struct BatchOperationTermination: ComparedByEncoding {
         public var details: [UInt8]
         public var identity: String

@@ -5,6 +5,7 @@ import RaftoralBase
 import RaftoralCProtobuf
 import RaftoralCTemporalMessages
 import RaftoralProtobuf
+import RaftoralTemporalMessages
 
 extension Temporal {
     public struct CallbackProgress: ComparedByEncoding {

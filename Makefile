@@ -17,7 +17,8 @@ UNCHECKED = -Xswiftc -enforce-exclusivity=unchecked
 # Debug information takes 15 % of the build. Backtraces and profiles name functions without it; DEBUG_INFO=dwarf adds lines.
 DEBUG_INFO ?= none
 # docs/internals/decisions/0026-jemalloc.md has the reason for the allocator.
-RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc
+# The compiler verifies itself in the optimized build of `make test`.
+RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc --no-verifiers
 SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
 # Whole seeds are code of all modules at once: what one module inlines from another counts.
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `swift build` with these arguments. Every 15 s it says what is being compiled, because SwiftPM is silent until a module is done.
-# The further argument --jemalloc links that allocator into the program.
+# The further argument --jemalloc links that allocator into the program, and --no-verifiers skips the compiler's checks of itself.
 set -euo pipefail
 
 # As an object file, because Swift has the linker hide the symbols of archives. The C library would then keep its own `malloc`, and
@@ -15,11 +15,22 @@ jemalloc_object() {
     echo "$object"
 }
 
+# A compiler with assertions verifies its own intermediate code. Other compilers may not know these flags, and then get none.
+skip_verifiers() {
+    local flag flags=(-disable-ast-verifier -sil-verify-none -disable-verify-exclusivity -disable-llvm-verify
+        -Xllvm -type-lowering-disable-verification -Xllvm -disable-sil-ownership-verification -Xllvm -disable-swift-verification
+        -Xllvm -enable-sil-passmanager-verifier-analysis=false -Xllvm -sil-disable-input-verify)
+    swiftc -frontend -parse "${flags[@]}" Package.swift &>/dev/null || return 0
+    for flag in "${flags[@]}"; do arguments+=(-Xswiftc -Xfrontend -Xswiftc "$flag"); done
+}
+
 arguments=()
 for argument; do
     if [ "$argument" = --jemalloc ]; then
         object=$(jemalloc_object)
         arguments+=(-Xlinker "$object")
+    elif [ "$argument" = --no-verifiers ]; then
+        skip_verifiers
     else
         arguments+=("$argument")
     fi

@@ -224,11 +224,12 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
     package.products = []
 }
 
+/// One compiler process for each module, also in a debug build.
+let wholeModule = ["-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2"]
+
 // `make test` only: the libraries are optimized, which the long tests repay many times. Assertions stay on.
 if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
-    let flags = [
-        "-O", "-assert-config", "Debug", "-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2",
-    ]
+    let flags = ["-O", "-assert-config", "Debug"] + wholeModule
     for target in package.targets where target.type == .regular {
         if target.swiftSettings == nil {
             target.cSettings = [.unsafeFlags(["-O2"])]
@@ -248,4 +249,5 @@ if Context.environment["RAFTORAL_FUZZ"] != nil {
     let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web Simulator")
     fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
     package.targets.append(fuzzer)
+    for target in package.targets where target.type == .regular { target.swiftSettings? += [.unsafeFlags(wholeModule)] }
 }

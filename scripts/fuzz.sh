@@ -2,7 +2,7 @@
 # Fuzzes what bytes from outside reach, each target for SECONDS_EACH (default 60). Arguments: targets; default all.
 # What was found lies in .build/fuzz-findings; the corpus of interesting inputs, kept between runs, beside it.
 # With RUNS_EACH and SEED: that many inputs, from no corpus, the same ones each time. A token passes through a whole node, so its targets get 1 %.
-# An input that takes HANG_SECONDS (default 60) is a finding.
+# An input that takes HANG_SECONDS (default 60) is a finding. DEBUG_INFO=dwarf adds line numbers to its report.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 targets=("$@")
@@ -10,7 +10,8 @@ targets=("$@")
     {task,activity,query,nexus,callback,history,list,poll,conflict}-token)
 
 export RAFTORAL_FUZZ=1 SWIFT_BACKTRACE=enable=no
-scripts/swift-build.sh --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz >.build/fuzz.log 2>&1 ||
+scripts/swift-build.sh --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz \
+    -debug-info-format "${DEBUG_INFO:-none}" --disable-index-store --no-verifiers >.build/fuzz.log 2>&1 ||
     { tail -n 20 .build/fuzz.log >&2; exit 1; }
 program=$(find .build/fuzz -path '*/debug/raftoral-fuzz' -type f | head -n 1)
 mkdir -p .build/fuzz-findings

@@ -19,7 +19,11 @@ DEBUG_INFO ?= none
 # docs/internals/decisions/0026-jemalloc.md has the reason for the allocator.
 # The compiler verifies itself in the optimized build of `make test`.
 RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc --no-verifiers
-SWIFT_BUILD = scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
+# No workflow passes through these folders of Sources, so only the program that is distributed waits for their optimization.
+UNOPTIMIZED ?= Generated/OperatorMessages ClientCommands
+dist simulate simulate-speed: UNOPTIMIZED =
+SWIFT_BUILD = env RAFTORAL_UNOPTIMIZED='$(if $(filter release,$(CONFIGURATION)),$(UNOPTIMIZED))' \
+	scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
 # Whole seeds are code of all modules at once: what one module inlines from another counts.
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
@@ -52,7 +56,7 @@ failover: build ## kill the leader of the local cluster in the middle of a workf
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh failover
 
 test: deps ## all tests that must pass before a commit; PARTS="xctest python" runs some
-	@scripts/test.sh $(PARTS)
+	@RAFTORAL_UNOPTIMIZED='$(UNOPTIMIZED)' scripts/test.sh $(PARTS)
 
 quick: deps ## build and test one module: MODULE=Engine, and FILTER=PATTERN for some of its tests
 	@scripts/quick.sh '$(MODULE)' '$(value FILTER)'

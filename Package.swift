@@ -239,6 +239,14 @@ if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
     }
 }
 
+// `make build` and `make test` only: these modules are not optimized, which takes a third of the time. The last flag counts.
+if let modules = Context.environment["RAFTORAL_UNOPTIMIZED"] {
+    let paths = modules.split(separator: " ").map { "Sources/" + $0 }
+    for target in package.targets where paths.contains(target.path ?? "") {
+        target.swiftSettings? += [.unsafeFlags(["-Onone"])]
+    }
+}
+
 // `make reference` only: programs that use the library need no generator of documents.
 if Context.environment["RAFTORAL_REFERENCE"] != nil {
     package.dependencies.append(.package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.5.0"))

@@ -24,25 +24,25 @@ let imports: KeyValuePairs = [
     "Web": "Transport ProtoJSON Router Cluster Page Logging Glibc",
     "Model": "Messages",
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
-    "Engine": "Protobuf Messages TemporalMessages Model DequeModule HeapModule",
+    "Engine": "Protobuf Messages TemporalMessages EngineMessages Model DequeModule HeapModule",
     "Workflows":
-        "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
     "Features":
-        "Storage Transport Protobuf Messages TemporalMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
-    "Legacy": "Storage Messages TemporalMessages Model Engine Router Cluster Workflows DequeModule",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
+    "Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows DequeModule",
     "Node":
-        "Storage Transport Protobuf Messages TemporalMessages Model Runtime Engine Cluster Workflows Features Legacy Logging Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Cluster Workflows Features Legacy Logging Glibc",
     "Raftoral":
-        "Raft Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Cluster Model Runtime Engine Node Web Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
+        "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Model Runtime Engine Node Web Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "Testing": "Storage Reactor Cluster Raftoral Logging",
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
     "ClientCommands":
-        "Storage Transport Protobuf Messages TemporalMessages Access ClusterClient Engine Reactor ArgumentParser FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Engine Reactor ArgumentParser FoundationEssentials Glibc",
     "CommandLine":
         "Storage Messages Access Runtime Cluster Node Reactor Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages ClusterClient Cluster Model Runtime Engine Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Model Runtime Engine Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
     "SimulatorName": "Simulator",
     "SimulatorCommand": "Simulator ArgumentParser Foundation",
 ]
@@ -51,7 +51,8 @@ let imports: KeyValuePairs = [
 let tests: KeyValuePairs = [
     "Base": "", "Telemetry": "", "Raft": "RaftTrace", "Storage": "Reactor StorageTesting", "Transport": "",
     "Reactor": "Transport",
-    "Messages": "TestMessages TemporalMessages Cluster", "Access": "", "Router": "Reactor TemporalMessages",
+    "Messages": "TestMessages EngineMessages OperatorMessages Cluster", "Access": "",
+    "Router": "Reactor OperatorMessages",
     "Cluster": "", "Engine": "EngineTrace",
     "Runtime": "Engine",
     "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Legacy": "Features StorageTesting",

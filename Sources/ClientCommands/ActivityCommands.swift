@@ -1,5 +1,6 @@
 import ArgumentParser
 import FoundationEssentials
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral activity …`, by the calls of Temporal's API.

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// An activity without a workflow as commands print it. A list has no attempt, no payloads and no failures.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral batch …`, by the calls of Temporal's API.

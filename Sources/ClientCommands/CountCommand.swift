@@ -1,5 +1,6 @@
 import ArgumentParser
 import FoundationEssentials
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {

@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral deployment …`, by the calls of Temporal's API.

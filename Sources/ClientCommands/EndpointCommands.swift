@@ -1,5 +1,6 @@
 import ArgumentParser
 import FoundationEssentials
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral endpoint …`, by the calls of Temporal's API.

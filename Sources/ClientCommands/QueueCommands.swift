@@ -1,4 +1,5 @@
 import ArgumentParser
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral queue …`, by the calls of Temporal's API.

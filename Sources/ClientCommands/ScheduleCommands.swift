@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// `raftoral schedule …`, by the calls of Temporal's API.

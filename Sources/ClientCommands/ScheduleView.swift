@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// In the order of their numbers in Temporal's API.

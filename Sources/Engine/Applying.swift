@@ -1,6 +1,6 @@
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
-import RaftoralTemporalMessages
 
 /// The replicated state of a feature. As pure as the engine.
 public protocol Component: AnyObject {

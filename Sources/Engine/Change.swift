@@ -1,7 +1,7 @@
 import DequeModule
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralModel
-import RaftoralTemporalMessages
 
 /// One entry of the log, on its way through a run.
 struct Change {

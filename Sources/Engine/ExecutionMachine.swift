@@ -1,5 +1,6 @@
 import HeapModule
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralModel
 import RaftoralTemporalMessages
 

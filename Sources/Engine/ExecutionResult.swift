@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// What follows from an applied command. The machine performs none of it.

@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// The bounds of what clients and workers of Temporal's API send. Each check returns what is wrong, or nil. Where programs

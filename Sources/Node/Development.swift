@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 import RaftoralTransport
 import RaftoralWorkflows

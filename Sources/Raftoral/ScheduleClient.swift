@@ -4,6 +4,7 @@ import RaftoralClusterClient
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralNode
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralRuntime
 import RaftoralTemporalMessages

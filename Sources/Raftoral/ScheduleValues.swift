@@ -2,6 +2,7 @@ import FoundationEssentials
 import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// When a schedule acts: at all times of its cron strings. Without any, only when it is triggered.

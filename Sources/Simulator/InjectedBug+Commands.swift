@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // Bugs by which the engine overlooks a part of a command. Each scripted scenario has to catch one by its own rule.

@@ -2,7 +2,7 @@ import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
 @_spi(Simulation) import RaftoralNode
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 extension Simulation {
     /// Gives the node its time zones. If the options ask for it, the node also reports its commands, or gets an injected bug.

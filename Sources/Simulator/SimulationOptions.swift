@@ -2,8 +2,8 @@ import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralNode
 @_spi(Injected) import RaftoralRaft
+import RaftoralEngineMessages
 import RaftoralRuntime
-import RaftoralTemporalMessages
 
 /// What one run of the simulation does, besides what its seed decides.
 public struct SimulationOptions: Sendable {

@@ -1,7 +1,7 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
-import RaftoralTemporalMessages
 
 /// The simulator sees through a probe which commands a node applies, and injects bugs into them.
 package struct CommandProbe {

@@ -1,7 +1,7 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// The calls and jobs of a part of the product. `Node.features` lists all of them.
 package protocol FeatureCalls: SendableMetatype {

@@ -1,9 +1,9 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralProtobuf
 import RaftoralRouter
-import RaftoralTemporalMessages
 
 /// A set of handlers. Each call gets an instance for the namespace that it names.
 package protocol NamespaceService {

@@ -1,10 +1,10 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
 import RaftoralProtobuf
-import RaftoralTemporalMessages
 
 /// A command of this node on its way through the log, and then its result.
 final class ProposedCommand {

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 import XCTest
 
 @testable import RaftoralEngine

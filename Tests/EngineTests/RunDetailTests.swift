@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import XCTest

@@ -1,4 +1,5 @@
 import RaftoralCProtobuf
+import RaftoralEngineMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 

@@ -1,8 +1,8 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
 import RaftoralProtobuf
-import RaftoralTemporalMessages
 
 /// Carries out the lines of one trace. docs/internals/testing.md describes them.
 final class Script {

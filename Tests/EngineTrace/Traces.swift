@@ -1,6 +1,6 @@
 import Foundation
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// The files in Tests/EngineTests/Traces. Lines that are not indented are the script; the indented ones are what it has led to.
 package enum Traces {

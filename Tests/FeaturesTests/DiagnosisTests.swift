@@ -1,8 +1,8 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralStorage
 import RaftoralTelemetry
-import RaftoralTemporalMessages
 import XCTest
 
 @testable import RaftoralEngine

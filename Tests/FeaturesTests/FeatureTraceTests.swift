@@ -1,8 +1,8 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralEngineTrace
 import RaftoralProtobuf
-import RaftoralTemporalMessages
 import XCTest
 
 @testable import RaftoralFeatures

@@ -1,7 +1,7 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 import XCTest
 
 @testable import RaftoralEngine

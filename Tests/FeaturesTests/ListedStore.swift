@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralRaft
 import RaftoralStorage
 import RaftoralStorageTesting

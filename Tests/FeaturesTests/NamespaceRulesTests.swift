@@ -1,3 +1,5 @@
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 import XCTest
 

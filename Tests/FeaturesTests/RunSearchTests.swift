@@ -1,6 +1,6 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 import XCTest
 
 @testable import RaftoralFeatures

@@ -1,6 +1,7 @@
 import Foundation
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 import XCTest

@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralFeatures
 import RaftoralTemporalMessages
 import RaftoralWorkflows

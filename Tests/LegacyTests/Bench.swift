@@ -1,11 +1,11 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralFeatures
 import RaftoralMessages
 import RaftoralModel
 import RaftoralRaft
 import RaftoralStorage
 import RaftoralStorageTesting
-import RaftoralTemporalMessages
 import XCTest
 
 @testable import RaftoralCluster

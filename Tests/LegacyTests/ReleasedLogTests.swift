@@ -1,8 +1,8 @@
 import Foundation
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralFeatures
-import RaftoralTemporalMessages
 import RaftoralTransport
 import RaftoralMessages
 import RaftoralModel

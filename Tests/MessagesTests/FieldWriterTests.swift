@@ -1,6 +1,8 @@
 import RaftoralBase
 import RaftoralCProtobuf
+import RaftoralEngineMessages
 import RaftoralMessages
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTestMessages

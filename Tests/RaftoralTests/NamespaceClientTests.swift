@@ -1,4 +1,5 @@
 import Raftoral
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 import XCTest
 

@@ -1,6 +1,7 @@
 import RaftoralAccess
 import RaftoralBase
 import RaftoralMessages
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralReactor
 import RaftoralRouter

@@ -1,10 +1,10 @@
 import Foundation
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRuntime
 import RaftoralStorage
 import RaftoralStorageTesting
-import RaftoralTemporalMessages
 import RaftoralTransport
 import XCTest
 

@@ -1,4 +1,6 @@
 import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport

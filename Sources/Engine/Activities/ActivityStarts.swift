@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // A standalone activity is a run with one activity and no workflow task. Its history has the event that schedules the

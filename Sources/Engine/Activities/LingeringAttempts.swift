@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // A worker does not know that the run of its activity has ended. So the attempt keeps its slot until it reports its end or times out.

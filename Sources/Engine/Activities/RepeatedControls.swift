@@ -1,4 +1,4 @@
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 // A caller that has lost its answer repeats the command. That must not undo what another operator has done since.
 extension ActivityControl {

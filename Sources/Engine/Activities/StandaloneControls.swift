@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // Workers and operators reach a standalone activity by the calls for activities of workflows, with an empty

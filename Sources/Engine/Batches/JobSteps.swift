@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// The feature that has the progress of batch jobs.
 package protocol JobKeeper: Component {

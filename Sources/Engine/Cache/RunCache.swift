@@ -1,6 +1,6 @@
 import DequeModule
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// How a run is looked up, in the cache and in the state store.
 package enum RunName: Hashable, Sendable {

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// A run on its way to a store.
 package struct StoredExecution: Sendable {

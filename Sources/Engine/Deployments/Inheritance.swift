@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // The version on which a new run begins: children, continue-as-new, retries, cron runs and resets.

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 extension ExecutionCommand.RunOptions: EngineCommand {
     static let requiredLevel = Version.rulesLevel

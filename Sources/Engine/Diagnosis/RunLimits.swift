@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// A limit that a run meets by living long. Continue-as-new resets all of them.
 package enum RunLimit: String, CaseIterable, Sendable {

@@ -1,6 +1,6 @@
+import RaftoralEngineMessages
 import RaftoralModel
 import RaftoralBase
-import RaftoralTemporalMessages
 
 /// The one thing that a running run waits for, as far as its state tells. Whether workers poll is known only to the leader.
 package struct Wait: Sendable {

@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 extension ExecutionMachine { package var deliveries: Deliveries { Deliveries(engine: self) } }

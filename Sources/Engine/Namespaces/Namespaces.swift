@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// Workflows with ids, task queues, search attributes and a retention of their own.
 public final class Namespace {

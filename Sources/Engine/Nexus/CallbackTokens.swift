@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 // A callback token is the right to end one operation. It consists of the operation's reference and of 128 bits that depend on the
 // reference and on the cluster's secret key, all in hexadecimal digits.

@@ -1,4 +1,4 @@
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 // A run that has ended keeps the operations that it has asked to cancel, until their handlers have heard of it. It adds no events
 // for them, and starts none: of an operation that has not started, it only awaits the answer to an attempt that may be under way.

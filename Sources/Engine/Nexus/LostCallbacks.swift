@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // Callbacks to URLs that were given up. They stay in the state of their run, so an operator can have them sent again.

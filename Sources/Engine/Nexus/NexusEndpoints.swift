@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// The Nexus endpoints of the cluster, and the key that makes its callback tokens unguessable.

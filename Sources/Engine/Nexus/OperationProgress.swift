@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// What the caller of an operation learns.

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // Completion callbacks to URLs. The leader sends one that is due, and logs how the attempt has ended. A new leader repeats an

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // Completion callbacks of updates. They become callbacks of the run when the update is accepted, so a rejected update leaves none.

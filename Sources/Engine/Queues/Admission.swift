@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 extension Execution { package var slot: SlotPart { SlotPart(run: self) } }

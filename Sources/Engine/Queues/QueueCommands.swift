@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 extension ExecutionCommand.ConfigureQueue: EngineCommand {
     static let requiredLevel = Version.rulesLevel

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // Rates, weights and limits that operators set. They are a part of the record of their namespace.

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// What limits count in one namespace: the attempts of activities that workers have, and the runs of limited types. It follows from
 /// the states of all runs, also of those that are only in the store.

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // A parent lends its slot to one child at a time that waits for the same limit and key. The child asks, the parent lends, and the

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// A part of the histories that a reset needs, as the machine and its state store keep it until the reset comes.

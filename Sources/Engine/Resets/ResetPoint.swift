@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// The workflow task from which a reset continues. It fails in the new run.

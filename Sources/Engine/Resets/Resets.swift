@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 extension ExecutionMachine { var resets: Resets { Resets(engine: self) } }

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 extension ExecutionCommand.RaiseLevel: EngineCommand {
     static let requiredLevel = Rules.anyLevel

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// Where the protocol level of a group changes what an entry does. Entries of released levels keep their results, because nodes of

@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // `on_conflict_options`: a start that finds its workflow running leaves its request id, its callbacks or its links in that run.

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// When the runs of a workflow begin: `minute hour day-of-month month day-of-week`, `@daily` and the like, or `@every 90s`.

@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// Whether a failed attempt is followed by another one.

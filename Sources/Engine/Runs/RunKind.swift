@@ -1,4 +1,4 @@
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// What a run is the run of. All kinds share the cache, the store, deadlines and retention. Stored: the numbers must not change.
 public enum RunKind: UInt32, CaseIterable, Sendable {

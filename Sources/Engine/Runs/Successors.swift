@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// The run that follows on one that has ended, under the same workflow id. Both happen in one step.

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 extension ExecutionCommand.CreateSchedule: EngineCommand {
     static let requiredLevel = Version.rulesLevel

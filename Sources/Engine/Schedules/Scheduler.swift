@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// The replicated state of schedules. It starts and ends runs within its own entries, and hears what becomes of them.

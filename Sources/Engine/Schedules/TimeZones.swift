@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// The zones that a group knows, by name. They are replicated, so that all nodes compute the same times, whatever their files say.
 public typealias TimeZones = [String: TimeZoneRules]

@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 extension ExecutionCommand.Park: EngineCommand {
     static let requiredLevel = Rules.anyLevel

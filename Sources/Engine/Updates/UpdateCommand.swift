@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 extension ExecutionCommand.Update: EngineCommand {
     static let requiredLevel = Rules.anyLevel

@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 extension Execution { package var updates: UpdatePart { UpdatePart(run: self) } }

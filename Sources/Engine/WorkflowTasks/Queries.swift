@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // Queries to busy runs. A worker may get its next task from any node, and answer to any node, so the log tells all nodes of such a

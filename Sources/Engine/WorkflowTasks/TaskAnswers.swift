@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // The node that answers a worker makes the task from its own state.

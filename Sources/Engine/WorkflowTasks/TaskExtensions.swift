@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // A worker that needs more time, as for a local activity, completes its task and asks for the next one at once.

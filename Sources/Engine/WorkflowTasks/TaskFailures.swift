@@ -1,3 +1,4 @@
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // Workflow tasks that fail or time out, and what keeps the next attempt from failing for the same reason.

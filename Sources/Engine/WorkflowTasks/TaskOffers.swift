@@ -1,4 +1,4 @@
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 // Workers that wait come with the commands that may bring them tasks. Such a task belongs to its worker from the entry on that has
 // scheduled it; nothing else is different from a task that a command of its own hands out.

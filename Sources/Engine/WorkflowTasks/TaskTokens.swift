@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 // Task tokens. Log indexes alone do not name a task: a restored cluster uses those after its backup again, and so does any other
 // cluster. So each task that is handed out gets a check, which its token repeats. Tasks from below level 7 have none.

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// The next steps of a job, made on a thread of the store.

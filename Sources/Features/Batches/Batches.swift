@@ -1,8 +1,8 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// The batch jobs of all namespaces, with their progress. The leader carries them out: see `BatchRunner`.

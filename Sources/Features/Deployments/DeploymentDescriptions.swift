@@ -1,5 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A worker deployment as Temporal's API shows it.

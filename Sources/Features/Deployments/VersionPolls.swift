@@ -1,5 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows

@@ -1,8 +1,8 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// The tables and calls of worker deployments. The engine has their state, because it decides which worker may take a task.

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// Runs that hold all slots of a limit, and cannot end before a descendant gets a slot of a limit that is held in the same way.

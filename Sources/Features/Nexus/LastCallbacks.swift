@@ -1,9 +1,9 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// Before a namespace is deleted: deletes its running runs with callbacks one by one, and waits until their callers have heard of it.

@@ -1,4 +1,6 @@
 import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 // The description of a workflow lists its operations and its callbacks.

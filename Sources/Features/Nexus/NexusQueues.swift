@@ -2,6 +2,7 @@ import DequeModule
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows

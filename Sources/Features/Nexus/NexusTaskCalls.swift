@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows

@@ -1,6 +1,8 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
+import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages

@@ -1,8 +1,8 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// A new limit also counts the runs that began before it. The leader proposes an entry for each of them, and meanwhile no other run of

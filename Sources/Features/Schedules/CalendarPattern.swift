@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// A calendar as sets of bits. Its times are local, in seconds since 1970.

@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 extension Temporal.ScheduleSpec {

@@ -1,8 +1,8 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTelemetry
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// The leader proposes an entry for each schedule that is due. While none is, a tick costs one comparison.

@@ -1,5 +1,5 @@
 import RaftoralEngine
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 // What pauses and updates do to the times of a schedule. The cursor may be behind, for a jitter or after an outage, and these times
 // must not get lost. `now` is in milliseconds.

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // How a schedule moves on. Times that have come enter the buffer, as far as the overlap policy lets them, and leave it as runs.

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// Schedules and time zones as rows of the state store, and back. docs/internals/disk-format.md describes the columns.
 enum ScheduleTables {

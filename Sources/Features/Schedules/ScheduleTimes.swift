@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// Finds the nominal times of a specification, in seconds since 1970, with a bounded amount of work.

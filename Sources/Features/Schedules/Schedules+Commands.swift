@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 // What the entries of the log do to schedules. Each changes a copy, so a refused one leaves nothing.

@@ -1,8 +1,8 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// The schedules of a group. All of them are in memory, in the order in which they are due. The state store has a copy for restarts

@@ -1,4 +1,6 @@
 import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// What the loop knows of a namespace, for a query on another thread.

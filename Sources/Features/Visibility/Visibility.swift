@@ -1,7 +1,7 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// Lists of runs and of workers. It changes the registry of search attributes, which the engine stores with each namespace.

@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages

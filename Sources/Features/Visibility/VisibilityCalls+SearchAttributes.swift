@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 

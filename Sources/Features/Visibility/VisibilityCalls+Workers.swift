@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages

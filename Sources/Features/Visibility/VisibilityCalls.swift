@@ -1,6 +1,8 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralStorage

@@ -2,6 +2,7 @@ import RaftoralBase
 @_spi(Simulation) import RaftoralCluster
 import RaftoralMessages
 @_spi(Simulation) import RaftoralNode
+import RaftoralOperatorMessages
 import RaftoralStorage
 import RaftoralTemporalMessages
 

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// Activities without a workflow, each of which a worker fails once and then completes. One has a start delay.

@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A workflow replaces a search attribute and a memo, and an operator changes its priority. Lists and descriptions follow.

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A slow batch job signals some runs, by a filter or by a list. Each of them gets the signal once.

@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// An activity fails again and again. An operator pauses it, moves it to another task queue, resets it and ends the pause. The

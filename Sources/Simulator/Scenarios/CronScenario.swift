@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// The first run of a cron workflow completes. The second one fails, and so does its one retry. The fourth run learns of the result and

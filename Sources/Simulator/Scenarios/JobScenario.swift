@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A batch job of any kind that `BatchScenario` leaves out acts on 2 workflows, on their paused activities, or on 2 standalone

@@ -1,5 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A workflow calls Nexus operations in another namespace. Each starts a workflow there, which continues as new and then ends. The

@@ -1,5 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A client starts a Nexus operation without a workflow. Its handler starts an activity, whose callback brings the result.

@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A schedule names noon of a distant day in a time zone. While its first run is open, an operator triggers it once more, with one of

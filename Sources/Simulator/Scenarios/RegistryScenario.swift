@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// An operator points a Nexus endpoint to another task queue and deletes it. Then the operator changes a namespace, deprecates it

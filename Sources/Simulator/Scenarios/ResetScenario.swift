@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A workflow starts a child, gets a signal, continues as new and gets another one. An operator resets the first run to its first

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// Starts runs in a namespace with a short retention, and ends half of them. These go, and their ids are free again; the others stay

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport

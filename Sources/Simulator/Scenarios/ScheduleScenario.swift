@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A schedule acts each second for a while, and backfills earlier seconds. Each of these times has exactly one run.

@@ -1,6 +1,7 @@
 import DequeModule
 import RaftoralBase
 import RaftoralEngine
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport

@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// Of 3 standalone activities and 3 standalone Nexus operations that have begun, an operator cancels, terminates and deletes one each.

@@ -1,3 +1,4 @@
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// An operator stops a batch job that cancels 2 workflows a second.

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A workflow calls an operation at a URL, and reports its result to another one. The first response to each is lost.

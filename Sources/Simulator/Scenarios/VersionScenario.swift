@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A deployment ramps from one version to the next and back, while pinned and auto-upgrading runs execute one activity after the other.

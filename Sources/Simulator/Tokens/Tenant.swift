@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A namespace on a single node, with a client and a worker that are played by hand. Each workflow has a queue of its name.

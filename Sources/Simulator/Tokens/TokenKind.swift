@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 import RaftoralTransport

@@ -1,10 +1,10 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
 import RaftoralRuntime
-import RaftoralTemporalMessages
 
 /// Decides which node executes each Swift run, and executes those of this node.
 ///

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
-import RaftoralTemporalMessages
 
 // A call for a Swift run that has continued as new is for the newest run of its chain.
 extension WorkflowService {

@@ -1,6 +1,6 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// The leader proposes an entry for each run in which something is due: a timer, a timeout, or a message to another run.
 final class RunDeadlines {

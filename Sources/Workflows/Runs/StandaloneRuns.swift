@@ -1,8 +1,8 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralProtobuf
 import RaftoralRouter
-import RaftoralTemporalMessages
 
 /// How calls name a run without a workflow. Without a run id: the newest run.
 package struct StandaloneName {

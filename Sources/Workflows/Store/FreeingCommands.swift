@@ -1,6 +1,6 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
-import RaftoralTemporalMessages
 
 extension EngineMachine {
     /// A command that deletes or terminates, on a disk that has only its reserve left.

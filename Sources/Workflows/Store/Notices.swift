@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// What the verdict has to say of a run besides its wait. Few runs have a notice, and most of these have ended.
 ///

@@ -1,6 +1,6 @@
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// The table `recent_ends`: how many runs of each type have ended in each period of the last hour.
 package struct RecentEnds {

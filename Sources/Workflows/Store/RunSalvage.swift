@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// Brings the runs of a damaged store into a new one, and corrects what refers to those that cannot be read.
 struct RunSalvage {

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// The table `slot_counts`: the sums of the slots of all runs, so that a start reads no run for them.
 struct SlotRows {

@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// The place of a task in the order of its queue.
 package struct TaskPosition: Hashable, Comparable, Sendable {

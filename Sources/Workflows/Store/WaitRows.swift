@@ -1,7 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// Running runs of one type that wait for the same: a row of `wait_groups`.
 package struct WaitGroup: Sendable {

@@ -1,6 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 /// The queries that the log has announced, for the workflow tasks that this node sends to workers. Every node has them.
 ///

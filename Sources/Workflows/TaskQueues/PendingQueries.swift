@@ -1,6 +1,7 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralTransport

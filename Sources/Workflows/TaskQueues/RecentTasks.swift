@@ -1,7 +1,7 @@
 import DequeModule
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralRouter
-import RaftoralTemporalMessages
 
 /// Which tasks polls have got lately, by the ids that polls keep when they are passed on to another leader. A newer copy of a
 /// poll has not heard of its task. An older copy was delayed on its way, and the worker may be executing the task.

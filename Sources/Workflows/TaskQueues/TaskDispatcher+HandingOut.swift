@@ -1,6 +1,7 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// A worker that gets a task if the command that it is named in leads to one.

@@ -1,8 +1,8 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralRouter
-import RaftoralTemporalMessages
 
 /// Brings tasks and workers together. Lives on the leader of the group; what waits is found again in the state store by the next one.
 ///

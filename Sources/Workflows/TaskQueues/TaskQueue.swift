@@ -1,6 +1,7 @@
 import DequeModule
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// Which queue a worker polls.

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 

@@ -1,4 +1,5 @@
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages

@@ -1,7 +1,9 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralModel
+import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages

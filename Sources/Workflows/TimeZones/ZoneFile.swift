@@ -1,6 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
-import RaftoralTemporalMessages
+import RaftoralEngineMessages
 
 extension TimeZoneRules {
     /// Reads a file of the zone database (TZif, RFC 8536) of version 2 or later. Nil: it is none, or counts leap seconds.

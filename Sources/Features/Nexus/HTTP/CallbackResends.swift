@@ -1,10 +1,10 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// `ResendCallbacks`: finds the runs with callbacks that were given up, and proposes one entry for each.

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
 import RaftoralTemporalMessages

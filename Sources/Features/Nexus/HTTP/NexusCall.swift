@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralProtoJSON
 import RaftoralTemporalMessages
 import RaftoralTransport

@@ -1,6 +1,7 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralTelemetry
 import RaftoralTemporalMessages
 import RaftoralTransport

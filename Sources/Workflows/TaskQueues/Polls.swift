@@ -8,7 +8,7 @@ package final class Poller {
     package let call: any ServiceCall
     package let key: TaskQueueKey
     package let identity: String
-    /// The name by which the worker's process anrefusalces its shutdown. It may be empty.
+    /// The name by which the worker's process announces its shutdown. It may be empty.
     package let workerKey: String
     /// The worker polls its own queue, for runs that it has in its cache.
     package let isSticky: Bool

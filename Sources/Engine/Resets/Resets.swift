@@ -58,7 +58,7 @@ struct Resets {
         }
         let run = engine.insert(restored, change)
         run.history = base.history.prefix(through: finishID - 1)
-        run.externalPayloads.count(inheritedFrom: base)
+        ExternalPayloads(run: run).count(inheritedFrom: base)
         run.state.hasCorrectedChain = base.state.hasCorrectedChain
         engine.scheduler?.didResume(run, at: change.now)
         return engine.update(run, &change) { run, change in

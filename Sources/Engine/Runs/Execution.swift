@@ -91,7 +91,7 @@ public final class Execution {
         _ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change
     ) -> Temporal.HistoryEvent.Attributes {
         guard change.rules.fillsAllFields else { return attributes }
-        externalPayloads.count(in: attributes)
+        ExternalPayloads(run: self).count(in: attributes)
         return attributes.naming(namespaceID)
     }
 

@@ -1,8 +1,6 @@
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 
-extension Execution { var externalPayloads: ExternalPayloads { ExternalPayloads(run: self) } }
-
 /// SDKs can store large values elsewhere, and send payloads that refer to them. A run counts those in its history.
 struct ExternalPayloads {
     let run: Execution

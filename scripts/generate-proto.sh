@@ -126,5 +126,6 @@ python3 -B scripts/messages/methods.py "$fresh/descriptors.bin" proto/methods.to
 place "$fresh/methods" $generated/Messages Methods.swift
 mkdir "$fresh/commands"
 python3 -B scripts/messages/commands.py $generated/EngineMessages >"$fresh/commands/CommandSwitches.swift"
-place "$fresh/commands" Sources/Engine/Generated CommandSwitches.swift
+python3 -B scripts/messages/events.py $generated/TemporalMessages/history.pb.swift >"$fresh/commands/EventTypes.swift"
+place "$fresh/commands" Sources/Engine/Generated '*.swift'
 exit $outdated

@@ -1,68 +1,6 @@
 import RaftoralTemporalMessages
 
 extension Temporal.HistoryEvent.Attributes {
-    var eventType: Temporal.EventType {
-        switch self {
-        case .workflowExecutionStartedEventAttributes: .workflowExecutionStarted
-        case .workflowExecutionCompletedEventAttributes: .workflowExecutionCompleted
-        case .workflowExecutionFailedEventAttributes: .workflowExecutionFailed
-        case .workflowExecutionTimedOutEventAttributes: .workflowExecutionTimedOut
-        case .workflowTaskScheduledEventAttributes: .workflowTaskScheduled
-        case .workflowTaskStartedEventAttributes: .workflowTaskStarted
-        case .workflowTaskCompletedEventAttributes: .workflowTaskCompleted
-        case .workflowTaskTimedOutEventAttributes: .workflowTaskTimedOut
-        case .workflowTaskFailedEventAttributes: .workflowTaskFailed
-        case .activityTaskScheduledEventAttributes: .activityTaskScheduled
-        case .activityTaskStartedEventAttributes: .activityTaskStarted
-        case .activityTaskCompletedEventAttributes: .activityTaskCompleted
-        case .activityTaskFailedEventAttributes: .activityTaskFailed
-        case .activityTaskTimedOutEventAttributes: .activityTaskTimedOut
-        case .timerStartedEventAttributes: .timerStarted
-        case .timerFiredEventAttributes: .timerFired
-        case .activityTaskCancelRequestedEventAttributes: .activityTaskCancelRequested
-        case .activityTaskCanceledEventAttributes: .activityTaskCanceled
-        case .timerCanceledEventAttributes: .timerCanceled
-        case .markerRecordedEventAttributes: .markerRecorded
-        case .workflowExecutionSignaledEventAttributes: .workflowExecutionSignaled
-        case .workflowExecutionTerminatedEventAttributes: .workflowExecutionTerminated
-        case .workflowExecutionPausedEventAttributes: .workflowExecutionPaused
-        case .workflowExecutionUnpausedEventAttributes: .workflowExecutionUnpaused
-        case .workflowExecutionCancelRequestedEventAttributes: .workflowExecutionCancelRequested
-        case .workflowExecutionCanceledEventAttributes: .workflowExecutionCanceled
-        case .upsertWorkflowSearchAttributesEventAttributes: .upsertWorkflowSearchAttributes
-        case .workflowPropertiesModifiedEventAttributes: .workflowPropertiesModified
-        case .workflowExecutionContinuedAsNewEventAttributes: .workflowExecutionContinuedAsNew
-        case .startChildWorkflowExecutionInitiatedEventAttributes: .startChildWorkflowExecutionInitiated
-        case .startChildWorkflowExecutionFailedEventAttributes: .startChildWorkflowExecutionFailed
-        case .childWorkflowExecutionStartedEventAttributes: .childWorkflowExecutionStarted
-        case .childWorkflowExecutionCompletedEventAttributes: .childWorkflowExecutionCompleted
-        case .childWorkflowExecutionFailedEventAttributes: .childWorkflowExecutionFailed
-        case .childWorkflowExecutionCanceledEventAttributes: .childWorkflowExecutionCanceled
-        case .childWorkflowExecutionTimedOutEventAttributes: .childWorkflowExecutionTimedOut
-        case .childWorkflowExecutionTerminatedEventAttributes: .childWorkflowExecutionTerminated
-        case .signalExternalWorkflowExecutionInitiatedEventAttributes: .signalExternalWorkflowExecutionInitiated
-        case .signalExternalWorkflowExecutionFailedEventAttributes: .signalExternalWorkflowExecutionFailed
-        case .externalWorkflowExecutionSignaledEventAttributes: .externalWorkflowExecutionSignaled
-        case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes:
-            .requestCancelExternalWorkflowExecutionInitiated
-        case .requestCancelExternalWorkflowExecutionFailedEventAttributes: .requestCancelExternalWorkflowExecutionFailed
-        case .externalWorkflowExecutionCancelRequestedEventAttributes: .externalWorkflowExecutionCancelRequested
-        case .nexusOperationScheduledEventAttributes: .nexusOperationScheduled
-        case .nexusOperationStartedEventAttributes: .nexusOperationStarted
-        case .nexusOperationCompletedEventAttributes: .nexusOperationCompleted
-        case .nexusOperationFailedEventAttributes: .nexusOperationFailed
-        case .nexusOperationCanceledEventAttributes: .nexusOperationCanceled
-        case .nexusOperationTimedOutEventAttributes: .nexusOperationTimedOut
-        case .nexusOperationCancelRequestedEventAttributes: .nexusOperationCancelRequested
-        case .nexusOperationCancelRequestCompletedEventAttributes: .nexusOperationCancelRequestCompleted
-        case .nexusOperationCancelRequestFailedEventAttributes: .nexusOperationCancelRequestFailed
-        case .workflowExecutionUpdateAcceptedEventAttributes: .workflowExecutionUpdateAccepted
-        case .workflowExecutionUpdateCompletedEventAttributes: .workflowExecutionUpdateCompleted
-        case .workflowExecutionUpdateAdmittedEventAttributes: .workflowExecutionUpdateAdmitted
-        case .workflowExecutionOptionsUpdatedEventAttributes: .workflowExecutionOptionsUpdated
-        }
-    }
-
     /// Of the event that ends an activity: the id of the event that scheduled it.
     var endedActivity: Int64? {
         switch self {

@@ -100,7 +100,7 @@ extension ExecutionMachine {
     /// The run of the entry, from level 7 on. An entry of the cluster itself is in the namespace of its run.
     private func enter(_ target: Target) -> Execution? {
         guard rules.readsStore, let run = target.name(in: scope.number).flatMap(lookUp) else { return nil }
-        if target.isInAnyNamespace, let namespace = run.space { scope = namespace }
+        if target.isInAnyNamespace, let namespace = run.namespace { scope = namespace }
         return run
     }
 

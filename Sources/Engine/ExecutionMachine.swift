@@ -151,12 +151,12 @@ public final class ExecutionMachine {
 
     func countAsEnded(_ run: Execution) {
         endedCounts[run.state.status.workflowStatus, default: 0] += 1
-        namespaces.didEnd(in: run.space ?? namespaces.standard, at: run.state.closedMilliseconds)
+        namespaces.didEnd(in: run.namespace ?? namespaces.standard, at: run.state.closedMilliseconds)
     }
 
     /// A new run, in the namespace of the entry.
     func insert(_ run: Execution) {
-        (run.space, run.state.namespace) = (scope, scope.number)
+        (run.namespace, run.state.namespace) = (scope, scope.number)
         cache.insert(run, isNewest: true)
         remembered.byteCount += run.byteCount
         guard run.isRunning else { return }
@@ -233,7 +233,7 @@ public final class ExecutionMachine {
 
     func task(_ index: LogIndex) throws(ExecutionRejection) -> Execution {
         guard let run = lookUp(.index(index)) else { throw .notFound("the run of this task is not known") }
-        guard run.space === scope else {
+        guard run.namespace === scope else {
             throw .invalid("Operation requested with a token from a different namespace.")
         }
         guard run.isRunning else { throw .notFound("\(run.kind.noun) execution already completed") }

@@ -196,7 +196,8 @@ package final class Workflows: GroupService {
         node.log(
             .warning, limit == nil ? "a workflow has failed" : "the cluster has terminated a workflow",
             [
-                "namespace": "\(run.namespace)", "workflow": "\(run.request.workflowID)", "run": "\(run.state.runID)",
+                "namespace": "\(run.namespaceName)", "workflow": "\(run.request.workflowID)",
+                "run": "\(run.state.runID)",
                 "type": "\(run.request.workflowType?.name ?? "")", "status": "\(run.state.status.workflowStatus)",
                 "reason": "\((limit ?? run.outline?.failure ?? "").prefix(500))",
             ])

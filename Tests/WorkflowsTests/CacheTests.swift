@@ -98,7 +98,7 @@ final class CacheTests: XCTestCase {
         for run in whole.cache.runs {
             let name: Runs.Name =
                 run.kind == .workflow ? .index(run.id.index) : .standalone(run.kind, id: "", runID: run.state.runID)
-            let (other, expected) = (small.find(name, in: run.namespace), whole.run(run.id.index))
+            let (other, expected) = (small.find(name, in: run.namespaceName), whole.run(run.id.index))
             try require(other?.wholeState, expected?.wholeState, "run \(run.id)")
             try require(other?.history, expected?.history, "the history of run \(run.id)")
             for id in 1...run.history.count { eventTypes.insert("\(run.history.event(id)?.eventType ?? .unspecified)") }

@@ -74,7 +74,7 @@ final class RandomCommands {
     }
 
     private func changeLimits(of run: Execution?) -> ExecutionCommand {
-        if let counted = run?.space?.settings(.admission, "a"), counted.countingIndex > 0 {
+        if let counted = run?.namespace?.settings(.admission, "a"), counted.countingIndex > 0 {
             return one(
                 .endCount(.init(type: "a", countingIndex: counted.countingIndex)),
                 .admit(.init(run: run?.id.index ?? 0, onlyCounts: true)))

@@ -27,7 +27,7 @@ extension ActivityPart {
         invariant(self[index].isWaiting, "only an attempt that waits goes to a worker")
         let (entry, now, check) = (change.index, change.now, run.makeTokenCheck(change))
         let slot = try run.slot.attemptSlot(for: self[index], change.rules)
-        if let slot { run.space?.slotCounts.add(1, to: slot, isOfRuns: false) }
+        if let slot { run.namespace?.slotCounts.add(1, to: slot, isOfRuns: false) }
         modify(index) {
             $0.slot = slot
             $0.startedIndex = entry
@@ -143,7 +143,7 @@ extension ActivityPart {
 
     func mayBeginEagerly(_ activity: PendingActivity) -> Bool {
         run.priority(activity.attributes.priority).mayBeEager
-            && run.space?.settings(.activity, activity.attributes.taskQueue?.name ?? "")?.holdsTasksBack != true
+            && run.namespace?.settings(.activity, activity.attributes.taskQueue?.name ?? "")?.holdsTasksBack != true
     }
 
     /// The answer for the worker that has taken the attempt, or nil if the attempt has ended already.
@@ -152,7 +152,7 @@ extension ActivityPart {
             let scheduled = run.history.payloads(ofActivity: token.scheduledEventID)
         else { return nil }
         return Temporal.PollActivityTaskQueueResponse(
-            taskToken: token.encoded(), workflowNamespace: run.namespace,
+            taskToken: token.encoded(), workflowNamespace: run.namespaceName,
             workflowType: run.kind == .workflow ? run.request.workflowType : nil,
             workflowExecution: run.kind == .workflow ? run.execution : .init(),
             activityType: activity.attributes.activityType,

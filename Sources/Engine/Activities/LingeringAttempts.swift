@@ -29,7 +29,7 @@ extension ActivityPart {
     }
 
     private func isLimited(_ slot: Slot?) -> Bool {
-        slot.flatMap { run.space?.settings(.activity, $0.queue) }?.isLimited == true
+        slot.flatMap { run.namespace?.settings(.activity, $0.queue) }?.isLimited == true
     }
 
     /// A deleted run stays as long as its attempts linger. Only a limit is worth that for a silent one.
@@ -60,7 +60,7 @@ extension ExecutionMachine {
             target.token?.isSame(as: attempt.token) ?? attempt.activityID.isExactly(target.activityID)
         }
         guard rules.keepsLingeringAttempts, let run = Target(target).name(in: scope.number).flatMap(lookUp),
-            run.space === scope, let index = run.state.lingeringAttempts.firstIndex(where: isMeant)
+            run.namespace === scope, let index = run.state.lingeringAttempts.firstIndex(where: isMeant)
         else { return false }
         update(run, &change) { run, change in
             let attempt = run.state.lingeringAttempts[index]

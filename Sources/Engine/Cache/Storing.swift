@@ -138,7 +138,7 @@ extension ExecutionMachine {
     }
 
     private func take(_ run: Execution, isNewest: Bool) {
-        run.space = namespaces[number: run.state.namespace]
+        run.namespace = namespaces[number: run.state.namespace]
         run.reduceParts((), Parts.Fetch())
         cache.insert(run, isNewest: isNewest)
         noteDeadline(of: run)

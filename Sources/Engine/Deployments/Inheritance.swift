@@ -14,7 +14,8 @@ extension VersionPart {
         let override = own.forced.flatMap { $0.isPinned || withOneTime && !$0.isAutoUpgrade ? $0 : nil }
         let version = override?.target ?? WorkerVersion(own.version)
         guard !version.isUnversioned,
-            queue.isExactly(run.request.taskQueue?.name ?? "") || run.space?.has(queue, .workflow, in: version) == true
+            queue.isExactly(run.request.taskQueue?.name ?? "")
+                || run.namespace?.has(queue, .workflow, in: version) == true
         else { return nil }
         let isPinned = override != nil || own.behavior == .pinned && own.forced?.isAutoUpgrade != true
         return RunVersioning(

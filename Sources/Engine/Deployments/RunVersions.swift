@@ -101,7 +101,7 @@ package struct VersionPart: RunPart {
     func didFetch() { run.versionMemory.counted = versionUse }
 
     /// False for nearly all runs of a namespace without worker deployments.
-    var mayBeVersioned: Bool { run.state.versioningBox != nil || run.space?.deployments != nil }
+    var mayBeVersioned: Bool { run.state.versioningBox != nil || run.namespace?.deployments != nil }
 
     package var route: TaskRoute {
         var route = TaskRoute(hash: run.workflowHash)
@@ -117,7 +117,7 @@ package struct VersionPart: RunPart {
 
     /// The version whose workers get its workflow tasks and queries.
     package var ofNextTask: WorkerVersion {
-        mayBeVersioned ? run.space?.version(for: route, on: queueName, .workflow) ?? .unversioned : .unversioned
+        mayBeVersioned ? run.namespace?.version(for: route, on: queueName, .workflow) ?? .unversioned : .unversioned
     }
 
     /// While the run moves to another version, its activities are in no queue.
@@ -169,7 +169,7 @@ package struct VersionPart: RunPart {
         if versioning.forced != nil {
             (versioning.notifiedTarget, versioning.declinedTarget) = (nil, nil)
         } else if versioning.behavior == .pinned {
-            let target = run.space?.routing(of: queueName, .workflow)?.target(of: route.bucket) ?? .unversioned
+            let target = run.namespace?.routing(of: queueName, .workflow)?.target(of: route.bucket) ?? .unversioned
             if target == versioning.pin {
                 (versioning.notifiedTarget, versioning.declinedTarget) = (nil, nil)
             } else if versioning.declinedTarget.map({ WorkerVersion($0) }) != target {
@@ -212,9 +212,9 @@ package struct VersionPart: RunPart {
     }
 
     func takes(_ activity: PendingActivity, on worker: WorkerVersion) -> Bool {
-        guard mayBeVersioned, let space = run.space else { return worker.isUnversioned }
+        guard mayBeVersioned, let namespace = run.namespace else { return worker.isUnversioned }
         return !isMoving
-            && worker == space.version(for: route, on: activity.attributes.taskQueue?.name ?? "", .activity)
+            && worker == namespace.version(for: route, on: activity.attributes.taskQueue?.name ?? "", .activity)
     }
 
     /// An activity must not run newer code than the workflow that gets its result. So the workflow moves to its target first.
@@ -244,7 +244,7 @@ package struct VersionPart: RunPart {
     private func recount(in engine: ExecutionMachine, _ change: inout Change) {
         let (own, wereBusy) = (versionUse, countedBusyVersions)
         let busy = engine.rules.countsBusyVersions ? busyVersions(besides: own) : []
-        guard run.versionMemory.counted != own || wereBusy != busy, let namespace = run.space else { return }
+        guard run.versionMemory.counted != own || wereBusy != busy, let namespace = run.namespace else { return }
         let (old, new) = ([run.versionMemory.counted] + wereBusy, [own] + busy)
         run.versionMemory.counted = own
         if wereBusy != busy { run.state.versioning?.busyVersions = busy.map(\.version.text) }

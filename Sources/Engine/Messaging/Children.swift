@@ -70,7 +70,7 @@ package struct ChildPart: RunPart {
         let initiatedID = run.append(
             .startChildWorkflowExecutionInitiatedEventAttributes(
                 Temporal.StartChildWorkflowExecutionInitiatedEventAttributes(
-                    namespace: run.namespace, workflowID: child.workflowID, workflowType: child.workflowType,
+                    namespace: run.namespaceName, workflowID: child.workflowID, workflowType: child.workflowType,
                     taskQueue: child.taskQueue, input: child.input,
                     workflowExecutionTimeout: child.workflowExecutionTimeout,
                     workflowRunTimeout: child.workflowRunTimeout, workflowTaskTimeout: child.workflowTaskTimeout,
@@ -110,7 +110,7 @@ package struct ChildPart: RunPart {
             [
                 .childWorkflowExecutionStartedEventAttributes(
                     Temporal.ChildWorkflowExecutionStartedEventAttributes(
-                        namespace: run.namespace, initiatedEventID: initiatedID,
+                        namespace: run.namespaceName, initiatedEventID: initiatedID,
                         workflowExecution: run.state.children[index].execution, workflowType: child.workflowType,
                         header: child.header))
             ], &change)
@@ -155,27 +155,27 @@ package struct ChildPart: RunPart {
         case .workflowExecutionCompletedEventAttributes(let end):
             return .childWorkflowExecutionCompletedEventAttributes(
                 .init(
-                    result: end.result, namespace: run.namespace, workflowExecution: child, workflowType: type,
+                    result: end.result, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         case .workflowExecutionFailedEventAttributes(let end):
             return .childWorkflowExecutionFailedEventAttributes(
                 .init(
-                    failure: end.failure, namespace: run.namespace, workflowExecution: child, workflowType: type,
+                    failure: end.failure, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID, retryState: end.retryState))
         case .workflowExecutionCanceledEventAttributes(let end):
             return .childWorkflowExecutionCanceledEventAttributes(
                 .init(
-                    details: end.details, namespace: run.namespace, workflowExecution: child, workflowType: type,
+                    details: end.details, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         case .workflowExecutionTimedOutEventAttributes(let end):
             return .childWorkflowExecutionTimedOutEventAttributes(
                 .init(
-                    namespace: run.namespace, workflowExecution: child, workflowType: type,
+                    namespace: run.namespaceName, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID, retryState: end.retryState))
         case .workflowExecutionTerminatedEventAttributes:
             return .childWorkflowExecutionTerminatedEventAttributes(
                 .init(
-                    namespace: run.namespace, workflowExecution: child, workflowType: type,
+                    namespace: run.namespaceName, workflowExecution: child, workflowType: type,
                     initiatedEventID: initiatedID))
         default: return nil
         }

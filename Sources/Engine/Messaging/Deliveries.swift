@@ -17,7 +17,7 @@ package struct Deliveries {
         while left > 0, let index = change.senders.popFirst() {
             guard let sender = engine.cache[index], let message = sender.state.outbox.first else { continue }
             // The caller of a Nexus operation may be in another namespace. Its own entry delivers its messages.
-            if sender.space !== engine.scope { continue }
+            if sender.namespace !== engine.scope { continue }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, engine.cache[change.index] != nil { continue }
             if sender.state.outboxMilliseconds > change.now { continue }

@@ -85,7 +85,7 @@ package struct OutboxPart: RunPart {
         let initiatedID = run.append(
             .signalExternalWorkflowExecutionInitiatedEventAttributes(
                 Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes(
-                    workflowTaskCompletedEventID: completedID, namespace: run.namespace,
+                    workflowTaskCompletedEventID: completedID, namespace: run.namespaceName,
                     workflowExecution: signal.execution, signalName: signal.signalName, input: signal.input,
                     control: signal.control, childWorkflowOnly: signal.childWorkflowOnly, header: signal.header)),
             change, userMetadata: metadata)
@@ -100,7 +100,7 @@ package struct OutboxPart: RunPart {
         let initiatedID = run.append(
             .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(
                 Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes(
-                    workflowTaskCompletedEventID: completedID, namespace: run.namespace,
+                    workflowTaskCompletedEventID: completedID, namespace: run.namespaceName,
                     workflowExecution: cancel.execution, control: cancel.control,
                     childWorkflowOnly: cancel.childWorkflowOnly, reason: cancel.reason)),
             change, userMetadata: metadata)

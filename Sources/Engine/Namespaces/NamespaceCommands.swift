@@ -48,7 +48,7 @@ extension ExecutionCommand.DeleteNamespace: EngineCommand {
         engine.deploymentChanges.deletedNamespaces.append(engine.scope.number)
         engine.runningCount -= engine.scope.runningCount
         let functions = engine.cache.unorderedRuns.filter {
-            $0.space === engine.scope && $0.isSwiftWorkflow && $0.isRunning
+            $0.namespace === engine.scope && $0.isSwiftWorkflow && $0.isRunning
         }
         engine.functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }
         change.effects.append(.namespaceDeleted(engine.scope.number))

@@ -178,7 +178,7 @@ extension ExecutionMachine {
 
     /// Whether entries and callers can find the run at this time. One that has messages for others stays until they are delivered.
     package func exists(_ run: Execution, at milliseconds: Int64) -> Bool {
-        exists(run, in: run.space, at: milliseconds)
+        exists(run, in: run.namespace, at: milliseconds)
     }
 
     package func exists(_ run: Execution, in namespace: Namespace?, at milliseconds: Int64) -> Bool {

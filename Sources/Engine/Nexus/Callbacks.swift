@@ -103,7 +103,7 @@ package struct CallbackPart: RunPart {
             run.kind == .activity
             ? .init(
                 variant: .activity(
-                    .init(namespace: run.namespace, activityID: run.request.workflowID, runID: run.state.runID)))
+                    .init(namespace: run.namespaceName, activityID: run.request.workflowID, runID: run.state.runID)))
             : run.link(reference)
         (outcome.links, outcome.startedMilliseconds) = ([origin.encoded()], run.state.startedMilliseconds)
         return outcome

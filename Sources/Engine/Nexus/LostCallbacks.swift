@@ -46,7 +46,7 @@ extension ExecutionCommand.ResendCallbacks: EngineCommand {
     var runTarget: Target { .task(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        guard let run = engine.lookUp(.index(self.run)), run.space === engine.scope, !run.state.isDeleted else {
+        guard let run = engine.lookUp(.index(self.run)), run.namespace === engine.scope, !run.state.isDeleted else {
             throw .notFound("the run of these callbacks is deleted")
         }
         return engine.update(run, &change) { run, change in

@@ -175,7 +175,7 @@ package struct OperationPart: RunPart {
         if run.kind == .operation {
             return .init(
                 variant: .nexusOperation(
-                    .init(namespace: run.namespace, operationID: run.request.workflowID, runID: run.state.runID)))
+                    .init(namespace: run.namespaceName, operationID: run.request.workflowID, runID: run.state.runID)))
         }
         return run.link(.eventRef(.init(eventID: operation.scheduledEventID, eventType: .nexusOperationScheduled)))
     }
@@ -196,7 +196,7 @@ package struct OperationPart: RunPart {
 extension ExecutionMachine {
     /// The only way by which an entry reaches into another namespace. False: the operation is over.
     func complete(_ reference: OperationReference, with outcome: NexusOutcome, _ change: inout Change) -> Bool {
-        guard let run = lookUp(reference.name), run.isRunning, let namespace = run.space,
+        guard let run = lookUp(reference.name), run.isRunning, let namespace = run.namespace,
             let index = run.state.operations.firstIndex(where: { $0.scheduled.requestID == reference.requestID })
         else { return false }
         let own = scope

@@ -33,7 +33,7 @@ extension CallbackPart {
         var attempts = run.state.callbacks[index].attempts
         attempts.backOff(after: outcome, at: now)
         let isKept =
-            run.isRunning || run.state.closedMilliseconds >= run.space?.expiry(at: attempts.dueMilliseconds) ?? .max
+            run.isRunning || run.state.closedMilliseconds >= run.namespace?.expiry(at: attempts.dueMilliseconds) ?? .max
         if outcome.kind == .retry, isKept, attempts.endedCount < Self.callbackAttemptCountMax {
             (run.state.callbacks[index].state, run.state.callbacks[index].attempts) = (.backingOff, attempts)
         } else {

@@ -52,7 +52,7 @@ package struct SlotPart: RunPart {
     private static let keyByteCountMax = 100
 
     private var type: String { run.state.request.workflowType?.name ?? "" }
-    private var limit: QueueSettings? { run.space?.settings(.admission, type) }
+    private var limit: QueueSettings? { run.namespace?.settings(.admission, type) }
 
     /// Names the limit for people. Nil unless the run waits for one.
     package var awaitedLimit: String? {
@@ -102,10 +102,10 @@ package struct SlotPart: RunPart {
     /// - Parameter isEarly: its time has not come yet.
     func take(isEarly: Bool, _ change: borrowing Change) -> Bool {
         if let slot = run.state.slot { return !slot.isAwaited }
-        guard let space = run.space, let limit else { return true }
+        guard let namespace = run.namespace, let limit else { return true }
         guard !isEarly else { return false }
         let slot = wantedSlot(under: limit)
-        if space.slotCounts.waiting[UTF8Key(type)] == nil, space.slotCounts.hasRoom(limit, for: slot) {
+        if namespace.slotCounts.waiting[UTF8Key(type)] == nil, namespace.slotCounts.hasRoom(limit, for: slot) {
             run.state.slot = slot
         } else {
             wait(for: slot, under: limit, since: max(1, change.now), change.rules)
@@ -145,7 +145,7 @@ package struct SlotPart: RunPart {
     func admit(_ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard run.waitsForLimit else { throw .notFound("the run waits for no limit") }
         let slot = limit.map(wantedSlot(under:))
-        if let limit, let slot, run.space?.slotCounts.hasRoom(limit, for: slot) == false {
+        if let limit, let slot, run.namespace?.slotCounts.hasRoom(limit, for: slot) == false {
             throw .exhausted("as many runs of '\(type)' run as may")
         }
         endWait()
@@ -194,9 +194,9 @@ package struct SlotPart: RunPart {
     func give(to restored: inout ExecutionState, replacing newest: Execution?, _ rules: Rules)
         throws(ExecutionRejection)
     {
-        guard let limit, let space = run.space else { return }
+        guard let limit, let namespace = run.namespace else { return }
         let wanted = wantedSlot(of: rules.comparesSlotKeys ? restored.request : run.state.request, under: limit)
-        var hasRoom = space.slotCounts.hasRoom(limit, for: wanted)
+        var hasRoom = namespace.slotCounts.hasRoom(limit, for: wanted)
         if let newest, newest.isRunning, let held = newest.state.slot, !held.isAwaited, held.queue.isExactly(type),
             limit.countingIndex == 0, newest.slot.passesLoans(to: restored)
         {
@@ -207,7 +207,7 @@ package struct SlotPart: RunPart {
             }
             // The end of the running workflow makes room in the limit of the whole type.
             if newest.state.lentIndex == 0, newest.state.borrowedIndex == 0 {
-                hasRoom = space.slotCounts.hasRoom(limit, key: wanted.key)
+                hasRoom = namespace.slotCounts.hasRoom(limit, key: wanted.key)
             }
         }
         guard hasRoom else {

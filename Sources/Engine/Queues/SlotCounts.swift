@@ -88,17 +88,17 @@ extension SlotPart {
 
     /// Nil: the attempt is not counted.
     func attemptSlot(for activity: PendingActivity, _ rules: Rules) throws(ExecutionRejection) -> Slot? {
-        guard rules.ordersAndLimitsTasks, let space = run.space else { return nil }
+        guard rules.ordersAndLimitsTasks, let namespace = run.namespace else { return nil }
         let slot = Slot(
             queue: activity.attributes.taskQueue?.name ?? "",
             key: run.priority(activity.attributes.priority).fairnessKey.text)
-        guard let settings = space.settings(.activity, slot.queue), settings.isLimited else {
-            return space.slotCounts.isFull ? nil : slot
+        guard let settings = namespace.settings(.activity, slot.queue), settings.isLimited else {
+            return namespace.slotCounts.isFull ? nil : slot
         }
-        guard space.slotCounts.hasRoom(settings, for: slot) else {
+        guard namespace.slotCounts.hasRoom(settings, for: slot) else {
             throw .exhausted("the task queue '\(slot.queue)' runs as many activities as it may")
         }
-        return settings.keyLimit == nil && space.slotCounts.isFull ? Slot(queue: slot.queue) : slot
+        return settings.keyLimit == nil && namespace.slotCounts.isFull ? Slot(queue: slot.queue) : slot
     }
 
     /// The attempt that was under way is over.
@@ -107,18 +107,18 @@ extension SlotPart {
     /// Brings the counts up to a run that has changed.
     func didChange(in _: ExecutionMachine, _ change: inout Change) {
         guard run.state.slot != nil || run.slotMemory.charged != nil || !run.slotMemory.freed.isEmpty,
-            let space = run.space
+            let namespace = run.namespace
         else { return }
         func release(_ slot: Slot, _ kind: QueueKind) {
-            space.slotCounts.add(-1, to: slot, isOfRuns: kind == .admission)
-            guard !slot.isAwaited, space.settings(kind, slot.queue)?.isLimited == true else { return }
-            change.effects.append(.queueChanged(space.number, kind, slot.queue))
+            namespace.slotCounts.add(-1, to: slot, isOfRuns: kind == .admission)
+            guard !slot.isAwaited, namespace.settings(kind, slot.queue)?.isLimited == true else { return }
+            change.effects.append(.queueChanged(namespace.number, kind, slot.queue))
         }
         for slot in run.slotMemory.freed { release(slot, .activity) }
         run.slotMemory.freed = []
         let slot = run.slot.activeSlot
         guard slot != run.slotMemory.charged else { return }
-        if let slot { space.slotCounts.add(1, to: slot, isOfRuns: true) }
+        if let slot { namespace.slotCounts.add(1, to: slot, isOfRuns: true) }
         if let former = run.slotMemory.charged { release(former, .admission) }
         if slot?.isAwaited == true || run.slotMemory.charged?.isAwaited == true {
             change.effects.append(.admissionChanged(run.id.index))

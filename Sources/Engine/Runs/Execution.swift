@@ -30,7 +30,7 @@ public final class Execution {
     /// Below level 7: entries no longer find the run.
     package internal(set) var isForgotten = false
     /// Nil outside a machine, and when the namespace has been deleted before the run was fetched.
-    package internal(set) var space: Namespace?
+    package internal(set) var namespace: Namespace?
     /// Cached size of the payloads of the buffered events.
     private(set) var bufferedByteCount = 0
     /// Cached size of the start request.
@@ -44,7 +44,7 @@ public final class Execution {
     var slotMemory = SlotPart.Memory()
     var versionMemory = VersionPart.Memory()
     var swiftMemory = SwiftPart.Memory()
-    package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespace)
+    package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespaceName)
 
     init(id: RunID, state: ExecutionState) {
         self.id = id
@@ -65,9 +65,9 @@ public final class Execution {
         return whole
     }
 
-    public var namespace: String { space?.name ?? defaultNamespace }
-    package var namespaceID: String { space?.record.id ?? "" }
-    var attributeTypes: SearchAttributeTypes { space?.record.searchAttributes ?? [:] }
+    public var namespaceName: String { namespace?.name ?? defaultNamespace }
+    package var namespaceID: String { namespace?.record.id ?? "" }
+    var attributeTypes: SearchAttributeTypes { namespace?.record.searchAttributes ?? [:] }
 
     public var request: Temporal.StartWorkflowExecutionRequest { state.request }
     public var isRunning: Bool { state.status == .running }

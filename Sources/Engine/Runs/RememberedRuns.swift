@@ -58,7 +58,7 @@ extension ExecutionMachine {
     /// Takes an ended run of release 0.1.0 that entries find no more, for the store.
     package func store(forgotten run: Execution) {
         let isHidden = lookUp(workflowID: run.request.workflowID) != nil
-        (run.space, run.isForgotten, run.isCountedAsClosed) = (namespaces.standard, true, true)
+        (run.namespace, run.isForgotten, run.isCountedAsClosed) = (namespaces.standard, true, true)
         run.function?.dropRecords()
         cache.insert(run, isNewest: !isHidden)
         // The store will find it by its request, so the cache must.

@@ -12,7 +12,8 @@ extension ExecutionMachine {
         guard cache.isComplete else { return nil }
         for namespace in namespaces.all {
             var (running, slots, versions) = (0, SlotCounts(), [VersionUse: Int]())
-            for run in cache.unorderedRuns where run.space === namespace && (run.isRunning || run.state.keepsSlots) {
+            for run in cache.unorderedRuns where run.namespace === namespace && (run.isRunning || run.state.keepsSlots)
+            {
                 if run.isRunning { running += 1 }
                 for (slot, isOfRuns) in run.slot.counted { slots.add(1, to: slot, isOfRuns: isOfRuns) }
                 for use in run.version.storedVersionUses { versions.add(1, to: use) }
@@ -31,7 +32,7 @@ extension Execution {
     /// Compares the run with what a node would make of it after a restart.
     fileprivate var inconsistency: String? {
         let loaded = Execution(id: id, state: wholeState)
-        (loaded.history, loaded.space) = (history, space)
+        (loaded.history, loaded.namespace) = (history, namespace)
         loaded.refreshByteCount()
         loaded.reduceParts((), Parts.Fetch())
         return difference("the size", byteCount, loaded.byteCount)

@@ -208,7 +208,7 @@ extension Execution {
         let delay = state.firstTaskMilliseconds - state.startedMilliseconds
         let parent = state.parent
         var attributes = Temporal.WorkflowExecutionStartedEventAttributes(
-            workflowType: request.workflowType, parentWorkflowNamespace: parent == nil ? "" : namespace,
+            workflowType: request.workflowType, parentWorkflowNamespace: parent == nil ? "" : namespaceName,
             parentWorkflowExecution: parent?.execution, parentInitiatedEventID: parent?.initiatedEventID ?? 0,
             taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal), input: request.input,
             workflowExecutionTimeout: Temporal.Duration(limit: executionTimeout),
@@ -250,7 +250,9 @@ extension Execution {
     func link(_ reference: Temporal.Link.WorkflowEvent.Reference) -> Temporal.Link {
         Temporal.Link(
             variant: .workflowEvent(
-                .init(namespace: namespace, workflowID: request.workflowID, runID: state.runID, reference: reference)))
+                .init(
+                    namespace: namespaceName, workflowID: request.workflowID, runID: state.runID, reference: reference))
+        )
     }
 }
 

@@ -9,7 +9,7 @@ extension ExecutionMachine {
             guard !offers.isEmpty else { return }
             switch effect {
             case .workflowTaskQueued(let index):
-                guard let run = cache[index], run.space === scope, let task = run.state.workflowTask,
+                guard let run = cache[index], run.namespace === scope, let task = run.state.workflowTask,
                     !task.isStarted,
                     let match = offers.firstIndex(where: { run.workflowTask.isQueued(for: $0, rules) })
                 else { continue }

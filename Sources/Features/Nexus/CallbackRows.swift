@@ -52,7 +52,7 @@ extension CallbackPart {
         var task = NexusTask(request: .init(), timeoutMilliseconds: NexusTask.attemptMillisecondsMax)
         task.callback = CallbackTask(
             callback: run.state.callbacks[index], outcome: outcome(for: run.state.callbacks[index]),
-            namespace: run.namespace,
+            namespace: run.namespaceName,
             workflowID: run.request.workflowID, closedMilliseconds: run.state.closedMilliseconds)
         return (due, task)
     }

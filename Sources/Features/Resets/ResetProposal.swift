@@ -71,7 +71,7 @@ final class ResetProposal {
 
     private func chains(beside run: Execution) -> StoredChains {
         StoredChains(
-            namespace: run.state.namespace, expiry: run.space?.expiry(at: workflows.engine.newestMilliseconds) ?? 0)
+            namespace: run.state.namespace, expiry: run.namespace?.expiry(at: workflows.engine.newestMilliseconds) ?? 0)
     }
 
     private func collect(after former: Execution) {

@@ -210,7 +210,7 @@ extension Execution {
             link: isRejected
                 ? link(reason: "Update rejected")
                 : execution.link(
-                    toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted, in: namespace),
+                    toRequest: request.request?.requestID ?? "", .workflowExecutionUpdateAccepted, in: namespaceName),
             propagatedNexusSerializationContext: updates.nexusContext(ofUpdate: request.updateID, rules))
     }
 }

@@ -216,7 +216,7 @@ package final class Runs {
         if let status = call.obstacle(toWaitingBeside: waiters.count, on: group.node) { return call.fail(status) }
         let index = run.id.index
         let waiter = RunWaiters.Waiter(call, followsChanges: followsChanges) { [self] rejection in
-            if let current = engine.cache[index], current.space?.isDeleted == false {
+            if let current = engine.cache[index], current.namespace?.isDeleted == false {
                 return answer(current, rejection)
             }
             guard engine.cache[index] == nil, !engine.cache.isAbsent(.index(index)) else {

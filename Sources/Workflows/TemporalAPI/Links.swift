@@ -37,7 +37,7 @@ extension Execution {
         Temporal.Link(
             variant: .workflow(
                 .init(
-                    namespace: namespace, workflowID: request.workflowID, runID: state.runID,
+                    namespace: namespaceName, workflowID: request.workflowID, runID: state.runID,
                     reason: reason)))
     }
 }

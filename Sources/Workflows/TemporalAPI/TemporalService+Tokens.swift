@@ -64,11 +64,11 @@ extension TemporalService {
     func findNamespace(ofTask bytes: [UInt8], _ call: any ServiceCall, _ body: @escaping (String?) -> Void) {
         guard let token = try? TaskToken(decoding: bytes) else { return body(nil) }
         guard token.run > 0 else { return findNamespace(number: .init(exactly: token.workflowHash), call, body) }
-        if let run = engine.cache[token.run] { return body(run.namespace) }
+        if let run = engine.cache[token.run] { return body(run.namespaceName) }
         workflows.read(for: call) { _ in
             // A lookup brings the run into the cache, whichever namespace it has.
             runs.lookUp(.index(token.run), in: defaultNamespace, for: call) { _ in
-                body(engine.cache[token.run]?.namespace)
+                body(engine.cache[token.run]?.namespaceName)
             }
         }
     }

@@ -72,7 +72,10 @@ struct Orders {
 
         print("One that is too expensive:")
         let expensive = try await node.start(BuyOrder.self, Order(number: 2, cents: 900_000, items: ["tea house"]))
-        do { _ = try await expensive.result() } catch .failed(.cardDeclined) { print("  the card is declined") }
+        do { _ = try await expensive.result() } catch {
+            guard case .failed(.cardDeclined) = error else { throw error }
+            print("  the card is declined")
+        }
 
         print("One that is cancelled:")
         let cancelled = try await node.start(BuyOrder.self, Order(number: 3, cents: 700, items: ["cup"]))

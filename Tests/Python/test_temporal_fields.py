@@ -77,11 +77,18 @@ def commands_with(request):
 def names_read(message):
     """The members and cases that the code names where it can see the message, in lower case."""
     code = written_code()
+    protocols = re.findall(rf"extension Temporal\.{message.name}: (\w+) {{}}", code)
+    handlers = "".join(re.findall(rf"\.serve\(Temporal\.{message.name}\.self\).*\n", code))
     # All code can see the request of a start, which the run keeps, and any message within a request.
     if message in RULES.served.values() and message.name != "StartWorkflowExecutionRequest":
         aliases = [rf"extension {name}\b" for name in re.findall(rf"typealias (\w+) = Temporal\.{message.name}\b", code)]
-        code = blocks_with("|".join([rf"Temporal\.{message.name}\b", *aliases, *commands_with(message)]))
+        code = blocks_with("|".join([rf"Temporal\.{message.name}\b", *aliases, *commands_with(message)])) + handlers
     extensions = blocks_with(rf"extension Temporal\.{message.full_name.partition('.v1.')[2]}\b")
+    # Code that several requests share reads their fields through a protocol.
+    for protocol in protocols:
+        required = re.findall(r"var (\w+):", "".join(re.findall(rf"protocol {protocol}\b.*?\n}}", written_code(), re.DOTALL)))
+        users = blocks_with(rf"(extension|some|any|\w:) {protocol}\b")
+        code += "".join(f" .{name}" for name in required if re.search(rf"\b{name}\b(?!:)", users))
     return {name.lower() for name in re.findall(r"\.(\w+)", code) + re.findall(r"\b(\w+)\b(?!:)", extensions)}
 
 

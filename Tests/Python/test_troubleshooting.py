@@ -131,6 +131,8 @@ def test_the_clock_is_wrong(processes, expired):
 def test_the_disk_is_full(processes, disks):
     disk = disks()
     node = start(processes, disk, "--bootstrap").wait_until_running()
+    # A node that notices the full disk at once refuses the very first put below.
+    assert processes.run("variable", "put", "key", "v", "--address", node.address)[0] == 0
     disk.fill()
     # Until what was set aside for what has been accepted is all that is left.
     put = ("variable", "put", "key", "v" * 100_000, "--address", node.address, "--timeout", 10)

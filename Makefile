@@ -17,18 +17,21 @@ UNCHECKED = -Xswiftc -enforce-exclusivity=unchecked
 # Debug information takes 15 % of the build. Backtraces and profiles name functions without it; DEBUG_INFO=dwarf adds lines.
 DEBUG_INFO ?= none
 # docs/internals/decisions/0026-jemalloc.md has the reason for the allocator.
-# The compiler verifies itself in the optimized build of `make test`.
 RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --jemalloc --no-verifiers
 # No workflow passes through these folders of Sources, so only the program that is distributed waits for their optimization.
 UNOPTIMIZED ?= Generated/OperatorMessages ClientCommands
 dist simulate simulate-speed: UNOPTIMIZED =
+# These folders are compiled last, one after the other, and a plain workflow spends under 1 % of its instructions in them. A
+# cluster to try things does not wait for their optimization, unless `make build` has done it.
+LAST_FOLDERS = Features Legacy Web Node Raftoral CommandLine
+TRIAL_BUILD = $(MAKE) --no-print-directory program UNOPTIMIZED='$(UNOPTIMIZED) $(if $(wildcard .build/optimized),,$(LAST_FOLDERS))'
 SWIFT_BUILD = env RAFTORAL_UNOPTIMIZED='$(if $(filter release,$(CONFIGURATION)),$(UNOPTIMIZED))' \
 	scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
 # Whole seeds are code of all modules at once: what one module inlines from another counts.
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
-.PHONY: everything fuzz public-api quick
+.PHONY: program everything fuzz public-api quick
 .PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
@@ -38,7 +41,10 @@ help: ## this list
 deps: ## install the Debian packages that are missing
 	@scripts/deps.sh
 
-build: deps ## build the raftoral program (release)
+build: program ## build the raftoral program (release)
+	@$(if $(PROGRAMS),,touch .build/optimized)
+
+program: deps
 	@$(if $(PROGRAMS),,$(SWIFT_BUILD) --product raftoral)
 
 # The packages of the example worker are installed with the processor time that the build leaves.
@@ -46,13 +52,14 @@ build: deps ## build the raftoral program (release)
 cluster: ## run NODES local nodes, workflows on them, and show their status
 	@$(if $(PROGRAMS),,swift package resolve >/dev/null 2>&1 &) scripts/deps.sh && wait
 	@PIP_RETRIES=0 PIP_TIMEOUT=5 nice -n 19 scripts/venv.sh Examples >/dev/null 2>&1 &
-	@$(MAKE) --no-print-directory build
+	@$(TRIAL_BUILD)
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh start $(NODES) $(PORT)
 
 cluster-stop: ## stop the local cluster and delete its data
 	@scripts/cluster.sh stop
 
-failover: build ## kill the leader of the local cluster in the middle of a workflow
+failover: ## kill the leader of the local cluster in the middle of a workflow
+	@$(TRIAL_BUILD)
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh failover
 
 test: deps ## all tests that must pass before a commit; PARTS="xctest python" runs some

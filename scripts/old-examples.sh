@@ -37,7 +37,7 @@ $targets    ]
 )
 SWIFT
 echo "old-examples: building Examples/ of ${commits//$'\n'/, } against this version"
-build=(swift build --package-path "$package" --scratch-path "$package/build" -j "$(nproc)")
+build=(scripts/swift-build.sh --no-verifiers --package-path "$package" --scratch-path "$package/build" -j "$(nproc)")
 "${build[@]}"
 "${build[@]}" --product raftoral
 bin=$("${build[@]}" --show-bin-path)

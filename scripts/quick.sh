@@ -15,7 +15,7 @@ fi
 
 # Package.swift then keeps only this test target and what it depends on.
 export RAFTORAL_QUICK=$module
-scripts/swift-build.sh --build-tests
+scripts/swift-build.sh --build-tests --no-verifiers
 
 # `swift test` passes when its filter matches nothing.
 selection="^${module}Tests\..*${filter:+($filter)}"

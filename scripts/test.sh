@@ -37,7 +37,7 @@ packages() {
         RAFTORAL_OPTIMIZE=1 swift package --scratch-path .build/test resolve
 }
 
-build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests "${swift_options[@]}" -j "$cores"; }
+build() { RAFTORAL_OPTIMIZE=1 scripts/swift-build.sh --build-tests --no-verifiers "${swift_options[@]}" -j "$cores"; }
 
 xctest() {
     local program=$bin/raftoralPackageTests.xctest code=0 module

@@ -127,5 +127,6 @@ place "$fresh/methods" $generated/Messages Methods.swift
 mkdir "$fresh/commands"
 python3 -B scripts/messages/commands.py $generated/EngineMessages >"$fresh/commands/CommandSwitches.swift"
 python3 -B scripts/messages/events.py $generated/TemporalMessages/history.pb.swift >"$fresh/commands/EventTypes.swift"
+python3 -B scripts/messages/titles.py $generated/TemporalMessages >"$fresh/commands/Titles.swift"
 place "$fresh/commands" Sources/Engine/Generated '*.swift'
 exit $outdated

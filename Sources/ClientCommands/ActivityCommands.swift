@@ -1,6 +1,7 @@
 import ArgumentParser
 import FoundationEssentials
 import RaftoralOperatorMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 /// `raftoral activity …`, by the calls of Temporal's API.
@@ -18,6 +19,12 @@ package struct ActivityCommand: ParsableCommand {
         @Argument(help: "The activity's id.") var id: String
         @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var runID: String = ""
         @OptionGroup var scope: NamespaceOption
+
+        func send(_ request: some MethodRequest, _ outcome: String, _ client: ClusterClient) async throws(ClientFailure)
+        {
+            try await client.write(request)
+            client.report(["activityID": id], "activity \(id) \(outcome)")
+        }
     }
 
     struct Start: ClientCommand {
@@ -54,9 +61,9 @@ package struct ActivityCommand: ParsableCommand {
             if input != nil || inputFile != nil {
                 request.input = try WorkflowInput.payloads(input, orFile: inputFile)
             }
-            let (id, runID) = (request.activityID, try await client.call(request, kind: .write).runID)
+            let (id, runID) = (request.activityID, try await client.write(request).runID)
             if !wait || options.output == .table {
-                Console.answer(options.output, ["activityID": id, "runID": runID], "▶ \(id), run \(runID)")
+                client.report(["activityID": id, "runID": runID], "▶ \(id), run \(runID)")
             }
             if wait { try await client.printResult(ofActivity: id, run: runID, in: scope) }
         }
@@ -105,15 +112,12 @@ package struct ActivityCommand: ParsableCommand {
             let open = page.executions.filter { $0.closeTime == nil }.map(\.runID)
             let waits = await client.waits(ofRuns: open, in: scope.namespace)
             let views = page.executions.map { ActivityView($0, waits) }
-            guard options.output == .table else { return Console.json(["activities": views]) }
-            Console.table(
-                ["ACTIVITY", "TYPE", "QUEUE", "STATUS", "AGE", "WAITS FOR"],
-                views.map {
-                    [
-                        $0.activityID, $0.type, $0.taskQueue, $0.status,
-                        age($0.startedMilliseconds, waits.nowMilliseconds), waits[$0.runID].map(waits.text) ?? "",
-                    ]
-                })
+            client.list("activities", views, ["ACTIVITY", "TYPE", "QUEUE", "STATUS", "AGE", "WAITS FOR"]) {
+                [
+                    $0.activityID, $0.type, $0.taskQueue, $0.status,
+                    age($0.startedMilliseconds, waits.nowMilliseconds), waits[$0.runID].map(waits.text) ?? "",
+                ]
+            }
         }
     }
 
@@ -144,8 +148,7 @@ package struct ActivityCommand: ParsableCommand {
             let request = Temporal.RequestCancelActivityExecutionRequest(
                 namespace: target.scope.name, activityID: target.id, runID: target.runID, identity: "raftoral",
                 requestID: UUID().uuidString, reason: reason)
-            _ = try await client.call(request, kind: .write)
-            target.report("is asked to end", options)
+            try await target.send(request, "is asked to end", client)
         }
     }
 
@@ -160,8 +163,7 @@ package struct ActivityCommand: ParsableCommand {
             let request = Temporal.TerminateActivityExecutionRequest(
                 namespace: target.scope.name, activityID: target.id, runID: target.runID, identity: "raftoral",
                 requestID: UUID().uuidString, reason: reason)
-            _ = try await client.call(request, kind: .write)
-            target.report("is terminated", options)
+            try await target.send(request, "is terminated", client)
         }
     }
 
@@ -175,8 +177,7 @@ package struct ActivityCommand: ParsableCommand {
             let request = Temporal.PauseActivityExecutionRequest(
                 namespace: target.scope.name, activityID: target.id, runID: target.runID, identity: "raftoral",
                 requestID: UUID().uuidString)
-            _ = try await client.call(request, kind: .write)
-            target.report("is paused", options)
+            try await target.send(request, "is paused", client)
         }
     }
 
@@ -189,8 +190,7 @@ package struct ActivityCommand: ParsableCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.UnpauseActivityExecutionRequest(
                 namespace: target.scope.name, activityID: target.id, runID: target.runID, requestID: UUID().uuidString)
-            _ = try await client.call(request, kind: .write)
-            target.report("continues", options)
+            try await target.send(request, "continues", client)
         }
     }
 
@@ -203,8 +203,7 @@ package struct ActivityCommand: ParsableCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.ResetActivityExecutionRequest(
                 namespace: target.scope.name, activityID: target.id, runID: target.runID, requestID: UUID().uuidString)
-            _ = try await client.call(request, kind: .write)
-            target.report("is reset", options)
+            try await target.send(request, "is reset", client)
         }
     }
 
@@ -218,14 +217,7 @@ package struct ActivityCommand: ParsableCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.DeleteActivityExecutionRequest(
                 namespace: target.scope.name, activityID: target.id, runID: target.runID)
-            _ = try await client.call(request, kind: .write)
-            target.report("is deleted", options)
+            try await target.send(request, "is deleted", client)
         }
-    }
-}
-
-extension ActivityCommand.Target {
-    fileprivate func report(_ outcome: String, _ options: ClientOptions) {
-        Console.answer(options.output, ["activityID": id], "activity \(id) \(outcome)")
     }
 }

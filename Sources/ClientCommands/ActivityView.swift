@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
@@ -23,12 +22,7 @@ struct ActivityView: Encodable {
         }
 
         static func list(_ encoded: [UInt8]) -> [Value] {
-            ((try? Temporal.Payloads(decoding: encoded))?.payloads ?? []).map {
-                let encoding = String(decoding: $0.metadata["encoding"] ?? [], as: UTF8.self)
-                let isNull = encoding == "binary/null"
-                return Value(
-                    payload: isNull ? .null : Payload(encoding: encoding, data: $0.data))
-            }
+            ((try? Temporal.Payloads(decoding: encoded))?.payloads ?? []).map { Value(payload: Payload($0)) }
         }
     }
 
@@ -60,14 +54,13 @@ struct ActivityView: Encodable {
 
     var lines: [String] {
         let optional: [String?] = [
-            wait.map { $0.isStuck ? "stuck: \($0.summary)" : "waits for \($0.summary)" },
-            wait.flatMap { $0.remedy.isEmpty ? nil : "  → \($0.remedy)" }, lastFailure.map { "last failure \($0)" },
+            lastFailure.map { "last failure \($0)" },
             "input " + (input ?? []).map { payloadText($0.payload) }.joined(separator: ", "),
             result.map { "result \(payloadText($0.payload))" }, failure.map { "failure \($0)" },
         ]
         let attempt = "attempt \(attempt ?? 0)" + (worker.map { ", worker \($0)" } ?? "")
         return ["\(activityID), run \(runID): \(type) on \(taskQueue)", "status \(status), \(attempt)"]
-            + optional.compactMap { $0 }
+            + (wait?.lines ?? []) + optional.compactMap { $0 }
     }
 }
 

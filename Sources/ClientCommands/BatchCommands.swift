@@ -68,10 +68,7 @@ package struct BatchCommand: ParsableCommand {
             case .resetActivities:
                 return .resetActivitiesOperation(.init(identity: identity, activity: .matchAll(true)))
             case .signal:
-                let payload = Temporal.Payload(
-                    metadata: ["encoding": Array("json/plain".utf8)],
-                    data: Array(try WorkflowInput.read(value, orFile: nil).text.utf8))
-                let input = value == nil ? [] : Temporal.Payloads(payloads: [payload]).encoded()
+                let input = value == nil ? [] : try WorkflowInput.payloads(value, orFile: nil)
                 return .signalOperation(.init(signal: signal, input: input, identity: identity))
             }
         }
@@ -110,7 +107,7 @@ package struct BatchCommand: ParsableCommand {
                 reason: reason,
                 executions: id.map { .init(workflowID: $0) }, maxOperationsPerSecond: rate ?? 0,
                 operation: try operation())
-            _ = try await client.call(request, kind: .write)
+            try await client.write(request)
             try await client.show(job: request.jobID, in: scope, waits: wait)
         }
     }
@@ -139,9 +136,9 @@ package struct BatchCommand: ParsableCommand {
             let jobs = try await client.call(request).operationInfo.map {
                 ["job": $0.jobID, "action": "\($0.operationType)", "state": "\($0.state)"]
             }
-            guard options.output == .table else { return Console.json(["jobs": jobs]) }
-            Console.table(
-                ["JOB", "ACTION", "STATE"], jobs.map { job in ["job", "action", "state"].map { job[$0] ?? "" } })
+            client.list("jobs", jobs, ["JOB", "ACTION", "STATE"]) { job in
+                ["job", "action", "state"].map { job[$0] ?? "" }
+            }
         }
     }
 
@@ -156,7 +153,7 @@ package struct BatchCommand: ParsableCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.StopBatchOperationRequest(
                 namespace: scope.name, jobID: job, reason: reason, identity: "raftoral")
-            _ = try await client.call(request, kind: .write)
+            try await client.write(request)
             try await client.show(job: job, in: scope, waits: false)
         }
     }
@@ -172,7 +169,7 @@ extension ClusterClient {
             await pause(.milliseconds(200))
             view = JobView(try await call(request))
         }
-        Console.answer(options.output, view, view.line)
+        report(view, view.line)
         guard waits, view.state == "failed" || view.failed > 0 else { return }
         throw ClientFailure("The batch job has not acted on all runs: \(view.reason)")
     }

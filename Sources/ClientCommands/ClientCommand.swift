@@ -1,5 +1,4 @@
 import ArgumentParser
-import FoundationEssentials
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralProtobuf
@@ -101,9 +100,34 @@ package struct ClusterClient {
             throw ClientFailure(error, at: [address], isCleartext: !options.security.isTLS)
         }
     }
-}
 
-extension ClusterClient {
+    @discardableResult
+    func write<Request: MethodRequest>(_ request: Request) async throws(ClientFailure) -> Request.Answer {
+        try await call(request, kind: .write)
+    }
+
+    /// Deletes something that was there a moment ago. If it is not found, the call has been repeated.
+    func delete(_ request: some MethodRequest) async throws(ClientFailure) {
+        do { try await write(request) } catch { guard error.exit == .notFound else { throw error } }
+    }
+
+    /// Reads a list to its end. `request` gets the token of each page, and `next` finds it in the page before.
+    func pages<Request: MethodRequest>(next: (Request.Answer) -> [UInt8], _ request: ([UInt8]) -> Request)
+        async throws(ClientFailure) -> [Request.Answer]
+    {
+        var pages = [try await call(request([]))]
+        while let token = pages.last.map(next), !token.isEmpty { pages.append(try await call(request(token))) }
+        return pages
+    }
+
+    /// Prints the view as JSON or the line as text, as --output says.
+    func report(_ view: some Encodable, _ line: String) { Console.answer(options.output, view, line) }
+
+    /// Prints the views as a JSON array with this name or as the rows of a table, as --output says.
+    func list<View: Encodable>(_ name: String, _ views: [View], _ header: [String], row: (View) -> [String]) {
+        if options.output == .json { Console.json([name: views]) } else { Console.table(header, views.map(row)) }
+    }
+
     func pause(_ time: Nanoseconds) async {
         await withCheckedContinuation { continuation in
             _ = environment.clock.schedule(after: time) { continuation.resume() }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import FoundationEssentials
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
@@ -101,8 +100,8 @@ package enum ClusterCommands {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             _ = try await client.call(TransferLeaderRequest(groupID: GroupID(group), nodeID: NodeID(node)))
-            Console.answer(
-                options.output, ["groupID": group, "nodeID": node],
+            client.report(
+                ["groupID": group, "nodeID": node],
                 "asked the leader of group \(group) to transfer leadership to node \(node)")
         }
     }

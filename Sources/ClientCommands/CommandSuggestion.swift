@@ -1,5 +1,4 @@
 import ArgumentParser
-import RaftoralBase
 
 /// Without this, a mistyped command would be taken for an argument of 'serve', which asks for an address.
 package enum CommandSuggestion {

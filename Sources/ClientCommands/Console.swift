@@ -1,4 +1,3 @@
-import FoundationEssentials
 import Glibc
 import RaftoralBase
 import RaftoralReactor
@@ -79,10 +78,7 @@ package enum Console {
 
     /// What a command that changes something says in the end.
     static func answer(_ format: OutputFormat, _ view: some Encodable, _ line: String) {
-        switch format {
-        case .table: show(line)
-        case .json: json(view)
-        }
+        if format == .json { json(view) } else { show(line) }
     }
 
     /// Columns as wide as their widest cell, two spaces apart.

@@ -33,15 +33,13 @@ package struct DeploymentCommand: ParsableCommand {
         @OptionGroup var scope: NamespaceOption
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var request = Temporal.ListWorkerDeploymentsRequest(namespace: scope.name)
-            var views: [DeploymentView] = []
-            repeat {
-                let page = try await client.call(request)
-                views += page.workerDeployments.map { DeploymentView($0.name, $0.routingConfig) }
-                request.nextPageToken = page.nextPageToken
-            } while !request.nextPageToken.isEmpty
-            guard options.output == .table else { return Console.json(["deployments": views]) }
-            Console.table(["DEPLOYMENT", "CURRENT", "RAMPING"], views.map { [$0.name, $0.currentText, $0.rampText] })
+            let pages = try await client.pages(next: \.nextPageToken) {
+                Temporal.ListWorkerDeploymentsRequest(namespace: scope.name, nextPageToken: $0)
+            }
+            let views = pages.flatMap(\.workerDeployments).map { DeploymentView($0.name, $0.routingConfig) }
+            client.list("deployments", views, ["DEPLOYMENT", "CURRENT", "RAMPING"]) {
+                [$0.name, $0.currentText, $0.rampText]
+            }
         }
     }
 
@@ -68,7 +66,7 @@ package struct DeploymentCommand: ParsableCommand {
             let request = Temporal.SetWorkerDeploymentCurrentVersionRequest(
                 namespace: target.scope.name, deploymentName: target.name, buildID: change.build ?? "",
                 identity: change.identity, ignoreMissingTaskQueues: change.force, allowNoPollers: change.force)
-            _ = try await client.call(request, kind: .write)
+            try await client.write(request)
             try await client.show(target)
         }
     }
@@ -94,7 +92,7 @@ package struct DeploymentCommand: ParsableCommand {
                 namespace: target.scope.name, deploymentName: target.name, buildID: change.build ?? "",
                 percentage: percent ?? 0, identity: change.identity, ignoreMissingTaskQueues: change.force,
                 allowNoPollers: change.force)
-            _ = try await client.call(request, kind: .write)
+            try await client.write(request)
             try await client.show(target)
         }
     }
@@ -146,14 +144,14 @@ package struct DeploymentCommand: ParsableCommand {
                 let request = Temporal.DeleteWorkerDeploymentVersionRequest(
                     namespace: target.scope.name, deploymentVersion: .init(buildID: build, deploymentName: target.name),
                     skipDrainage: force, identity: identity)
-                _ = try await client.call(request, kind: .write)
+                try await client.write(request)
             } else {
                 let request = Temporal.DeleteWorkerDeploymentRequest(
                     namespace: target.scope.name, deploymentName: target.name, identity: identity)
-                _ = try await client.call(request, kind: .write)
+                try await client.write(request)
             }
             let name = target.name + (build.map { ":" + $0 } ?? "")
-            Console.answer(options.output, ["deleted": name], "\(name) is deleted")
+            client.report(["deleted": name], "\(name) is deleted")
         }
     }
 }
@@ -166,8 +164,8 @@ extension ClusterClient {
             namespace: scope.name, workflowExecution: .init(workflowID: id),
             workflowExecutionOptions: .init(versioningOverride: forced?.encoded() ?? []),
             updateMask: .init(paths: ["versioning_override"]), identity: "raftoral")
-        _ = try await call(request, kind: .write)
-        Console.answer(options.output, ["workflow": id, "outcome": outcome], "\(id) \(outcome)")
+        try await write(request)
+        report(["workflow": id, "outcome": outcome], "\(id) \(outcome)")
     }
 
     fileprivate func show(_ target: DeploymentCommand.Target) async throws(ClientFailure) {

@@ -63,7 +63,7 @@ package struct EndpointCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.CreateNexusEndpointRequest(spec: details.applied(to: .init(name: target.name)))
-            EndpointView(try await client.call(request, kind: .write).endpoint).report("is created", options)
+            EndpointView(try await client.write(request).endpoint).report("is created", client)
         }
     }
 
@@ -88,16 +88,13 @@ package struct EndpointCommand: ParsableCommand {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var views: [EndpointView] = []
-            var request = Temporal.ListNexusEndpointsRequest(pageSize: 1_000)
-            repeat {
-                let page = try await client.call(request)
-                views += page.endpoints.map(EndpointView.init)
-                request.nextPageToken = page.nextPageToken
-            } while !request.nextPageToken.isEmpty
-            views.sort { $0.name < $1.name }
-            guard options.output == .table else { return Console.json(["endpoints": views]) }
-            Console.table(["ENDPOINT", "TARGET", "DESCRIPTION"], views.map { [$0.name, $0.target, $0.description] })
+            let pages = try await client.pages(next: \.nextPageToken) {
+                Temporal.ListNexusEndpointsRequest(pageSize: 1_000, nextPageToken: $0)
+            }
+            let views = pages.flatMap(\.endpoints).map(EndpointView.init).sorted { $0.name < $1.name }
+            client.list("endpoints", views, ["ENDPOINT", "TARGET", "DESCRIPTION"]) {
+                [$0.name, $0.target, $0.description]
+            }
         }
     }
 
@@ -120,7 +117,7 @@ package struct EndpointCommand: ParsableCommand {
             let old = try await client.endpoint(target.name)
             let request = Temporal.UpdateNexusEndpointRequest(
                 id: old.id, version: old.version, spec: details.applied(to: old.spec ?? .init()))
-            EndpointView(try await client.call(request, kind: .write).endpoint).report("is updated", options)
+            EndpointView(try await client.write(request).endpoint).report("is updated", client)
         }
     }
 
@@ -133,14 +130,8 @@ package struct EndpointCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let old = try await client.endpoint(target.name)
-            do throws(ClientFailure) {
-                _ = try await client.call(
-                    Temporal.DeleteNexusEndpointRequest(id: old.id, version: old.version), kind: .write)
-            } catch {
-                // The call may have been repeated.
-                guard error.exit == .notFound else { throw error }
-            }
-            Console.answer(options.output, EndpointView(old), "✓ endpoint \(target.name) is deleted")
+            try await client.delete(Temporal.DeleteNexusEndpointRequest(id: old.id, version: old.version))
+            client.report(EndpointView(old), "✓ endpoint \(target.name) is deleted")
         }
     }
 }
@@ -175,8 +166,8 @@ private struct EndpointView: Encodable {
 
     var target: String { targetUrl ?? "queue \(targetTaskQueue ?? "") in namespace \(targetNamespace ?? "")" }
 
-    func report(_ change: String, _ options: ClientOptions) {
-        Console.answer(options.output, self, "✓ endpoint \(name) \(change); target \(target)")
+    func report(_ change: String, _ client: ClusterClient) {
+        client.report(self, "✓ endpoint \(name) \(change); target \(target)")
     }
 }
 

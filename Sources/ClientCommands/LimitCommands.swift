@@ -40,9 +40,8 @@ package struct LimitCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let limit = target.limit(count: count)
-            _ = try await client.call(SetLimitRequest(limit: limit, namespace: scope.namespace), kind: .write)
-            Console.answer(
-                options.output, LimitView(.init(limit: limit)).setting, "✓ \(limit.subject): at most \(count) at once")
+            try await client.write(SetLimitRequest(limit: limit, namespace: scope.namespace))
+            client.report(LimitView(limit), "✓ \(limit.subject): at most \(count) at once")
         }
     }
 
@@ -55,9 +54,8 @@ package struct LimitCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let limit = target.limit()
-            _ = try await client.call(
-                SetLimitRequest(limit: limit, removes: true, namespace: scope.namespace), kind: .write)
-            Console.answer(options.output, ["removed": limit.subject], "✓ \(limit.subject): no limit")
+            try await client.write(SetLimitRequest(limit: limit, removes: true, namespace: scope.namespace))
+            client.report(["removed": limit.subject], "✓ \(limit.subject): no limit")
         }
     }
 
@@ -69,7 +67,8 @@ package struct LimitCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let limits = try await client.call(ListLimitsRequest(namespace: scope.namespace)).limits
-            guard options.output == .table else { return Console.json(["limits": limits.map(LimitView.init)]) }
+            let views = limits.map { LimitView($0.limit, $0) }
+            guard options.output == .table else { return Console.json(["limits": views]) }
             Console.table(
                 ["OF", "LIMIT", "RUNNING", "WAITING"],
                 limits.map { [$0.limit.subject, "\($0.limit.count)", "\($0.runningCount)", "\($0.waitingCount)"] })
@@ -91,16 +90,8 @@ private struct LimitView: Encodable {
     var limit: UInt32
     var running, waiting: UInt64?
 
-    init(_ usage: LimitUsage) {
-        (type, queue, per, perKey) = (
-            usage.limit.type, usage.limit.taskQueue, usage.limit.attribute, usage.limit.perKey
-        )
-        (limit, running, waiting) = (usage.limit.count, usage.runningCount, usage.waitingCount)
-    }
-
-    var setting: Self {
-        var view = self
-        (view.running, view.waiting) = (nil, nil)
-        return view
+    init(_ own: RunningLimit, _ usage: LimitUsage? = nil) {
+        (type, queue, per, perKey) = (own.type, own.taskQueue, own.attribute, own.perKey)
+        (limit, running, waiting) = (own.count, usage?.runningCount, usage?.waitingCount)
     }
 }

@@ -61,7 +61,7 @@ extension ClusterCommands {
         @Argument(help: "The node's id.") var node: UInt64
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let watch = try await MembershipWatch.start(client)
+            let watch = MembershipWatch(client, try await client.call(ClusterStatusRequest()))
             try await removal.remove(NodeID(node), client, watch)
         }
     }
@@ -83,7 +83,7 @@ extension ClusterCommands {
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let watch = try await MembershipWatch.start(client)
+            let watch = MembershipWatch(client, try await client.call(ClusterStatusRequest()))
             guard watch.members.contains(where: { $0.nodeID == NodeID(new) }) else {
                 throw ClientFailure(
                     "there is no node \(new) in the cluster"
@@ -111,14 +111,14 @@ struct RemovalOptions: ParsableArguments {
     }
 
     func remove(_ node: NodeID, _ client: ClusterClient, _ watch: MembershipWatch) async throws(ClientFailure) {
-        _ = try await client.call(RemoveRequest(nodeID: node, isForced: force), kind: .write)
+        try await client.write(RemoveRequest(nodeID: node, isForced: force))
         if wait > 0 {
             let end = client.environment.clock.now + .seconds(wait)
             try await watch.wait(
                 until: end, "the groups to continue without node \(node)", "node \(node) is removed, but still needed"
             ) { view in view.status.replicas.contains { $0.nodeID == node } }
         }
-        Console.answer(client.options.output, ["removedNodeID": node.rawValue], "node \(node) is removed")
+        client.report(["removedNodeID": node.rawValue], "node \(node) is removed")
     }
 }
 

@@ -28,11 +28,6 @@ struct MembershipWatch {
         members = asked.members
     }
 
-    static func start(_ client: ClusterClient) async throws(ClientFailure) -> MembershipWatch {
-        let asked = try await client.call(ClusterStatusRequest())
-        return MembershipWatch(client, asked)
-    }
-
     /// By group; without those that have no leader now. Of two that both say so, the one of the later term.
     ///
     /// The nodes' names for each other may mean nothing to this machine: the addresses that the command was given count as

@@ -47,8 +47,8 @@ package struct NamespaceCommand: ParsableCommand {
             let request = Temporal.RegisterNamespaceRequest(
                 namespace: target.name, description: details.description, ownerEmail: details.email,
                 workflowExecutionRetentionPeriod: .init(seconds: retention.seconds), data: details.pairs)
-            _ = try await client.call(request, kind: .write)
-            try await client.report(target.name, "is created")
+            try await client.write(request)
+            try await client.confirm(target.name, "is created")
         }
     }
 
@@ -75,17 +75,13 @@ package struct NamespaceCommand: ParsableCommand {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var views: [NamespaceView] = []
-            var request = Temporal.ListNamespacesRequest(pageSize: 100)
-            repeat {
-                let page = try await client.call(request)
-                views += page.namespaces.map(NamespaceView.init)
-                request.nextPageToken = page.nextPageToken
-            } while !request.nextPageToken.isEmpty
-            guard options.output == .table else { return Console.json(["namespaces": views]) }
-            Console.table(
-                ["NAMESPACE", "STATE", "RETENTION", "DESCRIPTION"],
-                views.map { [$0.name, $0.state, $0.retention, $0.description] })
+            let pages = try await client.pages(next: \.nextPageToken) {
+                Temporal.ListNamespacesRequest(pageSize: 100, nextPageToken: $0)
+            }
+            let views = pages.flatMap(\.namespaces).map(NamespaceView.init)
+            client.list("namespaces", views, ["NAMESPACE", "STATE", "RETENTION", "DESCRIPTION"]) {
+                [$0.name, $0.state, $0.retention, $0.description]
+            }
         }
     }
 
@@ -112,8 +108,8 @@ package struct NamespaceCommand: ParsableCommand {
                 namespace: target.name,
                 updateInfo: .init(description: details.description, ownerEmail: details.email, data: details.pairs),
                 config: retention.map { .init(workflowExecutionRetentionTtl: .init(seconds: $0.seconds)) })
-            _ = try await client.call(request, kind: .write)
-            try await client.report(target.name, "is updated")
+            try await client.write(request)
+            try await client.confirm(target.name, "is updated")
         }
     }
 
@@ -125,8 +121,8 @@ package struct NamespaceCommand: ParsableCommand {
         @OptionGroup var target: Name
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            _ = try await client.call(Temporal.DeprecateNamespaceRequest(namespace: target.name), kind: .write)
-            try await client.report(target.name, "is deprecated")
+            try await client.write(Temporal.DeprecateNamespaceRequest(namespace: target.name))
+            try await client.confirm(target.name, "is deprecated")
         }
     }
 
@@ -148,12 +144,8 @@ package struct NamespaceCommand: ParsableCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             // By its id: a repetition of the call must not delete a newer namespace of that name.
             let view = try await client.namespace(target.name)
-            do throws(ClientFailure) {
-                _ = try await client.call(Temporal.DeleteNamespaceRequest(namespaceID: view.id), kind: .write)
-            } catch {
-                guard error.exit == .notFound else { throw error }
-            }
-            Console.answer(options.output, ["name": view.name, "id": view.id], "✓ namespace \(view.name) is deleted")
+            try await client.delete(Temporal.DeleteNamespaceRequest(namespaceID: view.id))
+            client.report(["name": view.name, "id": view.id], "✓ namespace \(view.name) is deleted")
         }
     }
 }
@@ -163,9 +155,9 @@ extension ClusterClient {
         NamespaceView(try await call(Temporal.DescribeNamespaceRequest(namespace: name)))
     }
 
-    fileprivate func report(_ name: String, _ change: String) async throws(ClientFailure) {
+    fileprivate func confirm(_ name: String, _ change: String) async throws(ClientFailure) {
         let view = try await namespace(name)
-        Console.answer(options.output, view, "✓ namespace \(name) \(change); retention \(view.retention)")
+        report(view, "✓ namespace \(name) \(change); retention \(view.retention)")
     }
 }
 

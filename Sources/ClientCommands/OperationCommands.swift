@@ -1,6 +1,5 @@
 import ArgumentParser
 import FoundationEssentials
-import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
@@ -53,15 +52,12 @@ package struct OperationCommand: ParsableCommand {
             let open = page.operations.filter { $0.closeTime == nil }.map(\.runID)
             let waits = await client.waits(ofRuns: open, in: scope.namespace)
             let views = page.operations.map { OperationView($0, waits) }
-            guard options.output == .table else { return Console.json(["operations": views]) }
-            Console.table(
-                ["ID", "ENDPOINT", "OPERATION", "STATUS", "AGE", "WAITS FOR"],
-                views.map {
-                    [
-                        $0.operationID, $0.endpoint, "\($0.service)/\($0.operation)", $0.status,
-                        age($0.startedMilliseconds, waits.nowMilliseconds), waits[$0.runID].map(waits.text) ?? "",
-                    ]
-                })
+            client.list("operations", views, ["ID", "ENDPOINT", "OPERATION", "STATUS", "AGE", "WAITS FOR"]) {
+                [
+                    $0.operationID, $0.endpoint, "\($0.service)/\($0.operation)", $0.status,
+                    age($0.startedMilliseconds, waits.nowMilliseconds), waits[$0.runID].map(waits.text) ?? "",
+                ]
+            }
         }
     }
 
@@ -76,8 +72,8 @@ package struct OperationCommand: ParsableCommand {
             let request = Temporal.RequestCancelNexusOperationExecutionRequest(
                 namespace: target.scope.name, operationID: target.id, runID: target.runID, requestID: UUID().uuidString,
                 reason: reason)
-            _ = try await client.call(request, kind: .write)
-            Console.answer(options.output, ["operationID": target.id], "operation \(target.id) is asked to end")
+            try await client.write(request)
+            client.report(["operationID": target.id], "operation \(target.id) is asked to end")
         }
     }
 
@@ -92,8 +88,8 @@ package struct OperationCommand: ParsableCommand {
             let request = Temporal.TerminateNexusOperationExecutionRequest(
                 namespace: target.scope.name, operationID: target.id, runID: target.runID, identity: "raftoral",
                 requestID: UUID().uuidString, reason: reason)
-            _ = try await client.call(request, kind: .write)
-            Console.answer(options.output, ["operationID": target.id], "operation \(target.id) is terminated")
+            try await client.write(request)
+            client.report(["operationID": target.id], "operation \(target.id) is terminated")
         }
     }
 
@@ -107,8 +103,8 @@ package struct OperationCommand: ParsableCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.DeleteNexusOperationExecutionRequest(
                 namespace: target.scope.name, operationID: target.id, runID: target.runID)
-            _ = try await client.call(request, kind: .write)
-            Console.answer(options.output, ["operationID": target.id], "operation \(target.id) is deleted")
+            try await client.write(request)
+            client.report(["operationID": target.id], "operation \(target.id) is deleted")
         }
     }
 }
@@ -137,22 +133,17 @@ private struct OperationView: Encodable {
         attempt = info.attempt
         switch answer.outcome {
         case .result(let bytes):
-            let payloads = Temporal.Payloads(payloads: [(try? Temporal.Payload(decoding: bytes)) ?? .init()])
-            result = ActivityView.Value.list(payloads.encoded()).first
+            result = .init(payload: .init((try? Temporal.Payload(decoding: bytes)) ?? .init()))
         case .failure(let bytes): failure = (try? Temporal.Failure(decoding: bytes))?.message ?? ""
         case nil: break
         }
     }
 
     var lines: [String] {
-        let optional: [String?] = [
-            wait.map { $0.isStuck ? "stuck: \($0.summary)" : "waits for \($0.summary)" },
-            wait.flatMap { $0.remedy.isEmpty ? nil : "  → \($0.remedy)" },
-            result.map { "result \(payloadText($0.payload))" }, failure.map { "failure \($0)" },
-        ]
+        let outcome = [result.map { "result \(payloadText($0.payload))" }, failure.map { "failure \($0)" }]
         return [
             "\(operationID), run \(runID): \(service)/\(operation) at \(endpoint)",
             "status \(status), attempt \(attempt ?? 0)",
-        ] + optional.compactMap { $0 }
+        ] + (wait?.lines ?? []) + outcome.compactMap { $0 }
     }
 }

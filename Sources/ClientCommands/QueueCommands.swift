@@ -70,7 +70,7 @@ package struct QueueCommand: ParsableCommand {
                 request.setFairnessWeightOverrides[key] = Float(value)
                 if value == "none" { request.unsetFairnessWeightOverrides.append(key) }
             }
-            _ = try await client.call(request, kind: .write)
+            try await client.write(request)
             try await client.show(target)
         }
     }

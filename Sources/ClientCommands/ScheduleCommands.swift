@@ -62,11 +62,11 @@ package struct ScheduleCommand: ParsableCommand {
                 pauseOnFailure: pauseOnFailure)
             let schedule = Temporal.Schedule(
                 spec: spec, action: .init(startWorkflow: action), policies: policies, state: .init(paused: paused))
-            _ = try await client.call(
+            try await client.write(
                 Temporal.CreateScheduleRequest(
                     namespace: target.scope.namespace, scheduleID: target.id, schedule: schedule,
-                    requestID: UUID().uuidString), kind: .write)
-            try await client.report(target, "is created")
+                    requestID: UUID().uuidString))
+            try await client.confirm(target, "is created")
         }
     }
 
@@ -78,17 +78,13 @@ package struct ScheduleCommand: ParsableCommand {
         @Option(help: "A filter, such as \"ScheduleId STARTS_WITH 'report'\".") var query: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var views: [ScheduleView] = []
-            var request = Temporal.ListSchedulesRequest(namespace: scope.namespace, query: query)
-            repeat {
-                let page = try await client.call(request)
-                views += page.schedules.map { ScheduleView($0.scheduleID, $0.info ?? .init()) }
-                request.nextPageToken = page.nextPageToken
-            } while !request.nextPageToken.isEmpty
-            guard options.output == .table else { return Console.json(["schedules": views]) }
-            Console.table(
-                ["SCHEDULE", "TYPE", "STATE", "NEXT", "LAST"],
-                views.map { [$0.id, $0.type, $0.state, $0.next.first ?? "", $0.recent.last?.time ?? ""] })
+            let pages = try await client.pages(next: \.nextPageToken) {
+                Temporal.ListSchedulesRequest(namespace: scope.namespace, nextPageToken: $0, query: query)
+            }
+            let views = pages.flatMap(\.schedules).map { ScheduleView($0.scheduleID, $0.info ?? .init()) }
+            client.list("schedules", views, ["SCHEDULE", "TYPE", "STATE", "NEXT", "LAST"]) {
+                [$0.id, $0.type, $0.state, $0.next.first ?? "", $0.recent.last?.time ?? ""]
+            }
         }
     }
 
@@ -169,15 +165,9 @@ package struct ScheduleCommand: ParsableCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             _ = try await client.schedule(target)
-            do throws(ClientFailure) {
-                _ = try await client.call(
-                    Temporal.DeleteScheduleRequest(namespace: target.scope.namespace, scheduleID: target.id),
-                    kind: .write)
-            } catch {
-                // It was there a moment ago, so this answers a repetition of the call.
-                guard error.exit == .notFound else { throw error }
-            }
-            Console.answer(options.output, ["id": target.id], "✓ schedule \(target.id) is deleted")
+            try await client.delete(
+                Temporal.DeleteScheduleRequest(namespace: target.scope.namespace, scheduleID: target.id))
+            client.report(["id": target.id], "✓ schedule \(target.id) is deleted")
         }
     }
 }
@@ -191,17 +181,16 @@ extension ClusterClient {
     fileprivate func patch(_ target: ScheduleCommand.Target, _ patch: Temporal.SchedulePatch, _ change: String)
         async throws(ClientFailure)
     {
-        _ = try await call(
+        try await write(
             Temporal.PatchScheduleRequest(
-                namespace: target.scope.namespace, scheduleID: target.id, patch: patch, requestID: UUID().uuidString),
-            kind: .write)
-        try await report(target, change)
+                namespace: target.scope.namespace, scheduleID: target.id, patch: patch, requestID: UUID().uuidString))
+        try await confirm(target, change)
     }
 
-    fileprivate func report(_ target: ScheduleCommand.Target, _ change: String) async throws(ClientFailure) {
+    fileprivate func confirm(_ target: ScheduleCommand.Target, _ change: String) async throws(ClientFailure) {
         let view = try await schedule(target)
         let next = view.paused ? "" : view.next.first.map { "; next at \($0)" } ?? "; it has no next time"
-        Console.answer(options.output, view, "✓ schedule \(target.id) \(change)\(next)")
+        report(view, "✓ schedule \(target.id) \(change)\(next)")
     }
 }
 

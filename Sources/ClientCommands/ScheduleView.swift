@@ -1,6 +1,5 @@
 import ArgumentParser
 import FoundationEssentials
-import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 

@@ -17,9 +17,9 @@ package struct UICommand: ClientCommand {
         var url = "\(options.security.isTLS ? "https" : "http")://\(try await node(client).fromThisMachine)/"
         if let header = client.environment.credentials.first(where: { $0.name == "authorization" }) {
             // Browsers do not send the fragment, so it reaches no log.
-            url += "#token=" + Self.percentEncoded(header.value.trimmingPrefix("Bearer "))
+            url += "#token=" + OutsideURL.escaped(String(header.value.trimmingPrefix("Bearer ")))
         }
-        Console.answer(options.output, ["url": url], url)
+        client.report(["url": url], url)
     }
 
     private func node(_ client: ClusterClient) async throws(ClientFailure) -> HostPort {
@@ -37,13 +37,5 @@ package struct UICommand: ClientCommand {
             return address
         }
         throw failure
-    }
-
-    /// All but the unreserved characters of RFC 3986, section 2.3.
-    private static func percentEncoded(_ token: Substring) -> String {
-        token.map { letter in
-            letter.isLetter || letter.isNumber || "-._~".contains(letter)
-                ? String(letter) : letter.utf8.map { "%" + String($0, radix: 16, uppercase: true) }.joined()
-        }.joined()
     }
 }

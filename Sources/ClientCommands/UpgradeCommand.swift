@@ -22,8 +22,7 @@ extension ClusterCommands {
                 left = answer.left
                 if answer.left > 0 { Console.error("\(answer.left) workflows left") }
             }
-            Console.answer(
-                options.output, ["left": UInt64(0)], "✓ all workflows are in the present format")
+            client.report(["left": UInt64(0)], "✓ all workflows are in the present format")
         }
     }
 }

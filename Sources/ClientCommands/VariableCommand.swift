@@ -16,10 +16,9 @@ package struct VariableCommand: ParsableCommand {
         @OptionGroup var variable: KeyAndValue
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let answer = try await client.call(
-                PutRequest(key: variable.key, value: Array(variable.value.utf8), requestID: UUID().uuidString),
-                kind: .write)
-            Console.answer(options.output, ["revision": answer.revision], "revision \(answer.revision)")
+            let answer = try await client.write(
+                PutRequest(key: variable.key, value: Array(variable.value.utf8), requestID: UUID().uuidString))
+            client.report(["revision": answer.revision], "revision \(answer.revision)")
         }
     }
 
@@ -49,16 +48,16 @@ package struct VariableCommand: ParsableCommand {
         @Option(help: "The expected revision; 0: only if the variable does not exist.") var revision: UInt64
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let answer = try await client.call(
+            let answer = try await client.write(
                 CompareAndSwapRequest(
                     key: variable.key, expectedRevision: revision, value: Array(variable.value.utf8),
-                    requestID: UUID().uuidString), kind: .write)
+                    requestID: UUID().uuidString))
             guard answer.swapped else {
                 throw ClientFailure(
                     "'\(variable.key)' was not changed: its revision is \(answer.revision), not \(revision)"
                         + "\n  • Read the variable again, and use its new revision.")
             }
-            Console.answer(options.output, ["revision": answer.revision], "revision \(answer.revision)")
+            client.report(["revision": answer.revision], "revision \(answer.revision)")
         }
     }
 
@@ -68,9 +67,8 @@ package struct VariableCommand: ParsableCommand {
         @Argument(help: "The variable's key.") var key: String
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let answer = try await client.call(DeleteRequest(key: key, requestID: UUID().uuidString), kind: .write)
-            Console.answer(
-                options.output, ["existed": answer.existed], answer.existed ? "deleted" : "there was no such variable")
+            let answer = try await client.write(DeleteRequest(key: key, requestID: UUID().uuidString))
+            client.report(["existed": answer.existed], answer.existed ? "deleted" : "there was no such variable")
         }
     }
 }

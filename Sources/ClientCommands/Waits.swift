@@ -1,5 +1,3 @@
-import RaftoralBase
-import RaftoralClusterClient
 import RaftoralMessages
 
 /// Why the runs of a list wait.
@@ -28,6 +26,10 @@ struct WaitView: Encodable {
     var isStuck: Bool
     var sinceMilliseconds, untilMilliseconds: Int64
     var stuckChild: String?
+
+    var lines: [String] {
+        [isStuck ? "stuck: \(summary)" : "waits for \(summary)"] + (remedy.isEmpty ? [] : ["  → \(remedy)"])
+    }
 
     init(_ wait: RunWait) {
         (reason, summary, remedy, taskQueue) = (wait.reason.name, wait.summary, wait.remedy, wait.taskQueue)

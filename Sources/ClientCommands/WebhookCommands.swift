@@ -22,20 +22,17 @@ package struct WebhookCommand: ParsableCommand {
             }
         }
 
-        fileprivate func send(dismisses: Bool, _ client: ClusterClient, _ options: ClientOptions)
-            async throws(ClientFailure)
-        {
+        fileprivate func send(dismisses: Bool, _ client: ClusterClient) async throws(ClientFailure) {
             var request = ResendCallbacksRequest(
                 namespace: scope.namespace, workflowID: id ?? "", run: run ?? "", origin: origin ?? "",
                 dismisses: dismisses)
             var count: UInt64 = 0
             repeat {
-                let answer = try await client.call(request, kind: .write)
+                let answer = try await client.write(request)
                 (count, request.pageToken) = (count &+ answer.count, answer.nextPageToken)
             } while !request.pageToken.isEmpty
-            guard options.output != .json else { return Console.json(["count": count]) }
-            Console.out(
-                "✓ \(count) \(count == 1 ? "webhook is" : "webhooks are") \(dismisses ? "dismissed" : "sent again")")
+            let noun = count == 1 ? "webhook is" : "webhooks are"
+            client.report(["count": count], "✓ \(count) \(noun) \(dismisses ? "dismissed" : "sent again")")
         }
     }
 
@@ -48,7 +45,7 @@ package struct WebhookCommand: ParsableCommand {
         @OptionGroup var selection: Selection
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            try await selection.send(dismisses: false, client, options)
+            try await selection.send(dismisses: false, client)
         }
     }
 
@@ -61,7 +58,7 @@ package struct WebhookCommand: ParsableCommand {
         @OptionGroup var selection: Selection
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            try await selection.send(dismisses: true, client, options)
+            try await selection.send(dismisses: true, client)
         }
     }
 }

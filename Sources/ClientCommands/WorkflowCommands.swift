@@ -42,21 +42,15 @@ package enum WorkflowCommands {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let input = try WorkflowInput.read(input, orFile: inputFile)
-            let started = try await client.call(
+            let started = try await client.write(
                 StartWorkflowRequest(
                     workflowID: id, type: type, version: typeVersion, input: Payload(data: Array(input.text.utf8)),
-                    requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace),
-                kind: .write)
+                    requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace))
             let run = RunNames(id: started.runID, uuid: started.runUUID)
-            if wait {
-                if options.output == .table { Console.show("▶ \(started.workflowID), run \(run)") }
-                return try await client.printResult(of: started.workflowID, run: run, in: scope.namespace)
+            if !wait || options.output == .table {
+                client.report(run.json(with: ["workflowID": started.workflowID]), "▶ \(started.workflowID), run \(run)")
             }
-            switch options.output {
-            case .json:
-                Console.json(run.json(with: ["workflowID": started.workflowID]))
-            case .table: Console.show("▶ \(started.workflowID), run \(run)")
-            }
+            if wait { try await client.printResult(of: started.workflowID, run: run, in: scope.namespace) }
         }
     }
 
@@ -86,13 +80,7 @@ package enum WorkflowCommands {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let answer = try await client.describe(run, of: id, in: scope.namespace)
             let waits = await client.waits(of: [answer.summary], in: scope.namespace)
-            switch options.output {
-            case .json: Console.json(WorkflowView(answer, waits[answer.summary]))
-            case .table: show(answer, waits)
-            }
-        }
-
-        private func show(_ answer: DescribeWorkflowResponse, _ waits: Waits) {
+            guard options.output == .table else { return Console.json(WorkflowView(answer, waits[answer.summary])) }
             let summary = answer.summary
             Console.show("\(summary.workflowID), run \(summary.names): \(summary.title)")
             let queue = summary.taskQueue.isEmpty ? "" : ", task queue \(summary.taskQueue)"

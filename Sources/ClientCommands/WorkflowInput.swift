@@ -2,7 +2,6 @@ import ArgumentParser
 import Glibc
 import RaftoralAccess
 import RaftoralBase
-import RaftoralEngine
 import RaftoralReactor
 
 /// The input of a workflow, from a flag or a file.

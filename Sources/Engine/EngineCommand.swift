@@ -31,6 +31,15 @@ extension EngineCommand {
     var freesSpace: Bool { false }
 }
 
+/// The level and the target have no default, so that no command omits them. These protocols state the common ones.
+protocol AnyLevelCommand: EngineCommand {}
+protocol RulesLevelCommand: EngineCommand {}
+protocol RunlessCommand: EngineCommand {}
+
+extension AnyLevelCommand { static var requiredLevel: UInt32 { Rules.anyLevel } }
+extension RulesLevelCommand { static var requiredLevel: UInt32 { Version.rulesLevel } }
+extension RunlessCommand { var runTarget: Target { .none } }
+
 /// The tasks that a command will probably create. The leader adds workers that wait for them to the same entry. A wrong guess
 /// costs only time.
 package enum ExpectedTasks {

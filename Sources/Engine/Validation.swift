@@ -13,6 +13,11 @@ public enum Validation {
     /// All payloads in one event, so that a page or a task with only that event can be sent.
     static let eventByteCountMax = answerByteCountMax - (64 << 10)
 
+    /// Refuses the command as invalid if a check has given a reason.
+    package static func refuse(for reason: String?) throws(ExecutionRejection) {
+        if let reason { throw .invalid(reason) }
+    }
+
     public static func payload(_ byteCount: Int, _ field: String = "Blob data") -> String? {
         byteCount > payloadByteCountMax ? "\(field) size exceeds limit." : nil
     }
@@ -72,7 +77,8 @@ public enum Validation {
         }
         return name(start.requestID, "RequestId") ?? priority(start.priority) ?? run(start, takesZones: true)
             ?? versioningOverride(start.versioningOverride)
-            ?? callbacks(of: start) ?? event(start.byteCount + start.completionCallbacks.byteCount)
+            ?? callbacks(start.completionCallbacks, start.onConflictOptions)
+            ?? event(start.byteCount + start.completionCallbacks.byteCount)
     }
 
     public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest) -> String? {
@@ -113,39 +119,30 @@ public enum Validation {
     /// The limits that hold from protocol level 7 on.
     static func bounds(of command: Temporal.Command) -> CommandProblem? {
         let metadata = command.userMetadata.count
-        let (cause, reason): (Temporal.WorkflowTaskFailedCause, String?) =
-            switch command.attributes {
-            case .scheduleActivityTaskCommandAttributes(let asked):
-                (
-                    .badScheduleActivityAttributes,
-                    priority(asked.priority ?? []) ?? event(metadata + asked.input.count + asked.header.count)
-                )
-            case .startChildWorkflowExecutionCommandAttributes(let child):
-                (
-                    .badStartChildExecutionAttributes,
-                    priority(child.priority) ?? event(metadata + child.request.byteCount)
-                )
-            case .continueAsNewWorkflowExecutionCommandAttributes(let next):
-                (.badContinueAsNewAttributes, event(next.request.byteCount))
-            case .signalExternalWorkflowExecutionCommandAttributes(let signal):
-                (
-                    .badSignalWorkflowExecutionAttributes,
-                    name(signal.signalName, "SignalName") ?? event(metadata + signal.input.count + signal.header.count)
-                )
-            case .recordMarkerCommandAttributes(let marker):
-                (
-                    .badRecordMarkerAttributes,
-                    event(
-                        marker.details.reduce(metadata + marker.header.count + marker.failure.count) {
-                            $0 + $1.key.utf8.count + $1.value.count
-                        })
-                )
-            case .scheduleNexusOperationCommandAttributes(let asked):
-                (.badScheduleNexusOperationAttributes, event(metadata + asked.input.count))
-            case .cancelWorkflowExecutionCommandAttributes(let end): (.payloadsTooLarge, event(end.details.count))
-            default: (.payloadsTooLarge, event(metadata))
-            }
-        return reason.map { CommandProblem(cause: cause, reason: $0) }
+        switch command.attributes {
+        case .scheduleActivityTaskCommandAttributes(let asked):
+            let size = metadata + asked.input.count + asked.header.count
+            return bad(.badScheduleActivityAttributes, priority(asked.priority ?? []) ?? event(size))
+        case .startChildWorkflowExecutionCommandAttributes(let child):
+            let size = metadata + child.request.byteCount
+            return bad(.badStartChildExecutionAttributes, priority(child.priority) ?? event(size))
+        case .continueAsNewWorkflowExecutionCommandAttributes(let next):
+            return bad(.badContinueAsNewAttributes, event(next.request.byteCount))
+        case .signalExternalWorkflowExecutionCommandAttributes(let signal):
+            let size = metadata + signal.input.count + signal.header.count
+            return bad(.badSignalWorkflowExecutionAttributes, name(signal.signalName, "SignalName") ?? event(size))
+        case .recordMarkerCommandAttributes(let marker):
+            let size = marker.details.reduce(metadata) { $0 + $1.key.utf8.count + $1.value.count }
+            return bad(.badRecordMarkerAttributes, event(size + marker.header.count + marker.failure.count))
+        case .scheduleNexusOperationCommandAttributes(let asked):
+            return bad(.badScheduleNexusOperationAttributes, event(metadata + asked.input.count))
+        case .cancelWorkflowExecutionCommandAttributes(let end): return bad(.payloadsTooLarge, event(end.details.count))
+        default: return bad(.payloadsTooLarge, event(metadata))
+        }
+    }
+
+    static func bad(_ cause: Temporal.WorkflowTaskFailedCause, _ reason: String?) -> CommandProblem? {
+        reason.map { CommandProblem(cause, $0) }
     }
 
     /// What is wrong with the command, whatever the state of its run.
@@ -153,9 +150,6 @@ public enum Validation {
         let (takesZones, zones) = (change.rules.takesZones, change.zones)
         func run(_ request: Temporal.StartWorkflowExecutionRequest) -> String? {
             Self.run(request, takesZones: takesZones) ?? zone(of: request.cronSchedule, among: zones)
-        }
-        func bad(_ cause: Temporal.WorkflowTaskFailedCause, _ reason: String?) -> CommandProblem? {
-            reason.map { CommandProblem(cause: cause, reason: $0) }
         }
         return switch command.attributes {
         case .scheduleActivityTaskCommandAttributes(let asked): bad(.badScheduleActivityAttributes, activity(asked))

@@ -38,7 +38,7 @@ final class Conversion: GroupService {
             let count = machine.engine[LegacyState.self]?.runs.handOverCount(
                 countMax: Self.runCountPerEntryMax, byteCountMax: Self.byteCountPerEntryMax)
             let keepsReasons = group.protocolLevel >= Version.rulesLevel
-            group.propose(.adoptFunctions(.init(count: UInt32(count ?? 1), keepsTimeoutReasons: keepsReasons))) {
+            group.propose(.adoptFunctions(count: UInt32(count ?? 1), keepsTimeoutReasons: keepsReasons)) {
                 [self] result in
                 isInFlight = false
                 if case .success = result { tick() }

@@ -4,7 +4,6 @@ import RaftoralMessages
 import RaftoralModel
 import RaftoralRouter
 import RaftoralStorage
-import RaftoralTemporalMessages
 import RaftoralWorkflows
 
 /// What a group still has of release 0.1.0: runs without a history of events, and answers from before there were settings.
@@ -77,9 +76,8 @@ package final class LegacyState: Feature, FormerRuns {
     /// The engine remembers requests once it has the key for their fingerprints.
     private func moveAnswers(to engine: ExecutionMachine) {
         for request in answers.order {
-            if let answer = answers[request] {
-                engine.variables.remember(request.kind, request.id.text, answer, in: engine)
-            }
+            guard let answer = answers[request] else { continue }
+            engine.variables.remember(request.kind, request.id.text, answer, in: engine)
         }
         answers = RequestAnswers(first: answers.end)
         detachIfConverted(from: engine)

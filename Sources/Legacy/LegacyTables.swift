@@ -59,9 +59,9 @@ extension LegacyState {
                 batch.execute(row.sql, row.values)
             }
             guard let trace = run.trace else { continue }
-            batch.execute("INSERT OR REPLACE INTO traces VALUES (?, ?)", .number(index.rawValue), .text("\(trace)"))
+            batch.execute("INSERT OR REPLACE INTO traces VALUES (?, ?)", .index(index), .text("\(trace)"))
         }
-        for index in runs.handedOver { for sql in Self.deletions { batch.execute(sql, .number(index.rawValue)) } }
+        for index in runs.handedOver { for sql in Self.deletions { batch.execute(sql, .index(index)) } }
         (runs.changed, runs.handedOver) = ([:], [])
     }
 
@@ -75,9 +75,8 @@ extension LegacyState {
                 default: (answers[request] == .deleted(existed: true), 0)
                 }
             batch.execute(
-                "INSERT OR REPLACE INTO answers VALUES (?, ?, ?, ?, ?)", .number(sequence),
-                .integer(Int64(request.kind.rawValue)), .text(request.id.text), .integer(flag ? 1 : 0),
-                .number(revision))
+                "INSERT OR REPLACE INTO answers VALUES (?, ?, ?, ?, ?)", .number(sequence), .int(request.kind.rawValue),
+                .text(request.id.text), .integer(flag ? 1 : 0), .number(revision))
         }
         firstUnstoredAnswer = answers.end
         batch.execute("DELETE FROM answers WHERE sequence < ?", .number(answers.first))
@@ -110,8 +109,7 @@ extension LegacyState {
         ) { row in found.append(Result { try WorkflowRun(row, group) }) }
         for (place, result) in found.enumerated() {
             guard let run = try? result.get() else { continue }
-            try database.each("SELECT * FROM records WHERE run = ? ORDER BY position", [.number(run.id.index.rawValue)])
-            {
+            try database.each("SELECT * FROM records WHERE run = ? ORDER BY position", [.index(run.id.index)]) {
                 do { try run.restore(HistoryEvent($0)) } catch { found[place] = .failure(error) }
             }
         }

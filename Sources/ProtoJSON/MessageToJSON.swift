@@ -11,16 +11,10 @@ struct MessageToJSON {
     /// Levels of messages in an answer that is written as JSON.
     static let depthMax = 128
 
-    private let schema: Schema
-    private let writesShorthand: Bool
+    let schema: Schema
+    let writesShorthand: Bool
     var writer: JSONWriter
-    private var depth = 0
-
-    init(schema: Schema, writesShorthand: Bool, writer: JSONWriter) {
-        self.schema = schema
-        self.writesShorthand = writesShorthand
-        self.writer = writer
-    }
+    var depth = 0
 
     mutating func message(_ bytes: ArraySlice<UInt8>, _ type: MessageType) throws(JSONFailure) {
         guard depth < Self.depthMax else { throw JSONFailure("it is nested more than \(depth) levels deep") }

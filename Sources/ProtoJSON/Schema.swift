@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralProtobuf
 
 /// Messages, enums and methods, read from encoded `FileDescriptorSet`s (google/protobuf/descriptor.proto).

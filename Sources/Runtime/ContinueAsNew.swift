@@ -1,6 +1,3 @@
-import RaftoralBase
-import RaftoralModel
-
 // Workflows that outlast the limits of one run.
 extension WorkflowContext {
     // Replays depend on these two, so no release may change them. They keep a run below its limits of signals and updates, too.

@@ -341,13 +341,7 @@ final class RunExecution {
 
     /// True when nothing happens until the cluster brings what the function waits for: the execution can be thrown away, replay brings it back.
     var onlyWaits: Bool {
-        guard isRunning, !openWaits.isEmpty, openWaits.count == waits.count, openBodyCount == 0, deliveries.isEmpty,
-            retries.isEmpty, executor.scheduler.isIdle(executor)
-        else { return false }
-        return waits.keys.allSatisfy { wait in
-            guard let position = wait.position else { return false }
-            return run.record(at: position)?.isPending == true
-        }
+        isRunning && openWaits.count == waits.count && isAtRest && waits.keys.allSatisfy { $0.position != nil }
     }
 
     func cancel(_ wait: WaitID) {

@@ -48,21 +48,18 @@ public struct RetryPolicy: Equatable, Sendable {
 
 extension Duration {
     /// Rounded up; 0 when negative, the largest number when there is no larger one.
-    package var nanoseconds: Nanoseconds {
-        guard self > .zero else { return 0 }
-        let (seconds, attoseconds) = components
-        let (whole, isOverflow) = UInt64(seconds).multipliedReportingOverflow(by: 1_000_000_000)
-        let (sum, isLarger) = whole.addingReportingOverflow(UInt64((attoseconds + 999_999_999) / 1_000_000_000))
-        return isOverflow || isLarger ? .max : sum
-    }
+    package var nanoseconds: Nanoseconds { roundedUp(unitsPerSecond: 1_000_000_000) }
 
     /// Rounded up; 0 when negative.
-    package var milliseconds: UInt64 {
+    package var milliseconds: UInt64 { roundedUp(unitsPerSecond: 1000) }
+
+    @inline(__always)
+    private func roundedUp(unitsPerSecond: Int64) -> UInt64 {
         guard self > .zero else { return 0 }
         let (seconds, attoseconds) = components
-        let (whole, isOverflow) = UInt64(seconds).multipliedReportingOverflow(by: 1000)
-        let part = UInt64((attoseconds + 999_999_999_999_999) / 1_000_000_000_000_000)
-        let (sum, isLarger) = whole.addingReportingOverflow(part)
+        let (whole, isOverflow) = UInt64(seconds).multipliedReportingOverflow(by: UInt64(unitsPerSecond))
+        let unit = 1_000_000_000_000_000_000 / unitsPerSecond
+        let (sum, isLarger) = whole.addingReportingOverflow(UInt64((attoseconds + unit - 1) / unit))
         return isOverflow || isLarger ? .max : sum
     }
 }

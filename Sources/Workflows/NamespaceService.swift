@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages

@@ -31,7 +31,7 @@ final class SettingsReconciler: GroupService {
             group.propose(.settings(.init(encoded: settings.encoded()))) { [self] _ in isInFlight = false }
         } else if level >= Version.rulesLevel, engine.rules.level < level || lacksClusterID, engine.formerRuns == nil {
             isInFlight = true
-            group.propose(.raiseLevel(.init(level: level, clusterID: node.clusterID))) { [self] _ in isInFlight = false
+            group.propose(.raiseLevel(level: level, clusterID: node.clusterID)) { [self] _ in isInFlight = false
             }
         }
     }

@@ -84,6 +84,12 @@ package final class Workflows: GroupService {
         }
     }
 
+    /// Returns nil after it has failed the call.
+    package func namespace(_ name: String, for call: any ServiceCall) -> Namespace? {
+        if engine.namespaces[name] == nil { call.failForUnknownNamespace(name) }
+        return engine.namespaces[name]
+    }
+
     /// Reads a namespace in the same way. The call fails if there is none.
     package func read(_ name: String, for call: any ServiceCall, _ body: @escaping (Namespace) -> Void) {
         read(for: call) { $0.namespaces[name].map(body) ?? call.failForUnknownNamespace(name) }
@@ -161,11 +167,6 @@ package final class Workflows: GroupService {
     /// The newest one of a Swift workflow that this node has.
     package func highestVersion(of type: String) -> UInt32? { registry.highestVersion(of: type) }
 
-    package var workers: WorkerList {
-        get { dispatcher.workers }
-        _modify { yield &dispatcher.workers }
-    }
-
     // MARK: - Following the group
 
     package func didApply() {
@@ -197,8 +198,8 @@ package final class Workflows: GroupService {
             .warning, limit == nil ? "a workflow has failed" : "the cluster has terminated a workflow",
             [
                 "namespace": "\(run.namespaceName)", "workflow": "\(run.request.workflowID)",
-                "run": "\(run.state.runID)",
-                "type": "\(run.request.workflowType?.name ?? "")", "status": "\(run.state.status.workflowStatus)",
+                "run": "\(run.state.runID)", "type": "\(run.request.workflowType.name)",
+                "status": "\(run.state.status.workflowStatus)",
                 "reason": "\((limit ?? run.outline?.failure ?? "").prefix(500))",
             ])
     }
@@ -243,6 +244,7 @@ package final class Workflows: GroupService {
 
     package func collect(into exposition: inout Exposition) {
         let (labels, runtime) = ([("group", "\(group.id)")], ownership.runtime)
+        func gauge(_ name: String, _ help: String, _ value: Int) { exposition.gauge(name, help, value, labels) }
         exposition.gauge("raftoral_waiting_results", "Calls that wait for a run.", runs.waiters.count)
         for status in WorkflowStatus.allCases {
             exposition.gauge(
@@ -250,25 +252,19 @@ package final class Workflows: GroupService {
                 engine.count(of: status),
                 labels + [("status", "\(status)")])
         }
-        exposition.gauge(
+        gauge(
             "raftoral_workflow_state_bytes", "What counts for the limit of the state: the variables.",
-            engine.byteCount + engine.otherByteCount, labels)
-        exposition.gauge(
-            "raftoral_workflow_state_bytes_max", "The limit of the state.", node.limits.workflow.stateByteCountMax,
-            labels)
-        exposition.gauge("raftoral_cached_runs", "Runs in memory.", engine.cache.count, labels)
-        exposition.gauge("raftoral_cache_bytes", "Memory of these runs.", engine.cache.byteCount, labels)
-        exposition.gauge(
-            "raftoral_cache_bytes_max", "The limit of this memory.", engine.limits.cacheByteCountMax, labels)
+            engine.byteCount + engine.otherByteCount)
+        gauge("raftoral_workflow_state_bytes_max", "The limit of the state.", node.limits.workflow.stateByteCountMax)
+        gauge("raftoral_cached_runs", "Runs in memory.", engine.cache.count)
+        gauge("raftoral_cache_bytes", "Memory of these runs.", engine.cache.byteCount)
+        gauge("raftoral_cache_bytes_max", "The limit of this memory.", engine.limits.cacheByteCountMax)
         exposition.counter(
             "raftoral_cache_fetches_total", "Reads of runs from the state store.", runs.loader.fetchCount, labels)
-        exposition.gauge("raftoral_variables", "Variables.", engine.variables.count, labels)
-        exposition.gauge(
-            "raftoral_workflow_executing", "Runs that this node executes.", runtime.executingRunCount, labels)
-        exposition.gauge(
-            "raftoral_workflow_queued", "Runs of this node that wait for their turn.", runtime.queuedRunCount, labels)
-        exposition.gauge(
-            "raftoral_workflow_parked", "Runs of this node that only wait.", runtime.parkedRunCount, labels)
+        gauge("raftoral_variables", "Variables.", engine.variables.count)
+        gauge("raftoral_workflow_executing", "Runs that this node executes.", runtime.executingRunCount)
+        gauge("raftoral_workflow_queued", "Runs of this node that wait for their turn.", runtime.queuedRunCount)
+        gauge("raftoral_workflow_parked", "Runs of this node that only wait.", runtime.parkedRunCount)
         for job in jobs { job.collect(into: &exposition) }
     }
 

@@ -103,7 +103,7 @@ final class ReleasedLogTests: XCTestCase {
                 "cancel_requested": "\(isCancelRequested)", "activity_paused": "\(isPaused)",
                 "activity_reset": "\(isReset)",
             ]
-        case .refused(let rejection): ["status": "\(rejection.failure.status.code.rawValue)"]
+        case .refused(let rejection): ["status": "\(rejection.status.code.rawValue)"]
         case .duplicate: ["status": "duplicate"]
         default: [:]
         }

@@ -53,13 +53,18 @@ class Source:
             return True
         if not self.words & {kind, *holders}:
             return False
-        return name in self.assigned or any(name in labels and callee in (kind, "init") and labels <= names for callee, labels in self.calls)
+        makers = (kind, kind.removesuffix("eventattributes"), "init")
+        return name in self.assigned or any(name in labels and callee in makers and labels <= names for callee, labels in self.calls)
 
 
 @functools.cache
 def sources():
     folders = ("Engine", "Workflows", "Features", "Router")
-    return [Source(file.read_text()) for folder in folders for file in (REPOSITORY / "Sources" / folder).rglob("*.swift")]
+    files = [file for folder in folders for file in (REPOSITORY / "Sources" / folder).rglob("*.swift")]
+    # A generated constructor names every field, so only its calls count. A generated setter counts for the event of its line.
+    setters = re.findall(r"(\w+)\(var event\):(.*)", (REPOSITORY / "Sources/Engine/Generated/EventTypes.swift").read_text())
+    texts = [file.read_text() for file in files if file.parent.name != "Generated"] + [case + body for case, body in setters]
+    return [Source(text) for text in texts]
 
 
 def reachable(roots, is_followed):

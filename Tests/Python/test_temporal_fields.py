@@ -78,11 +78,17 @@ def names_read(message):
     """The members and cases that the code names where it can see the message, in lower case."""
     code = written_code()
     protocols = re.findall(rf"extension Temporal\.{message.name}: (\w+) {{}}", code)
+    protocols += [base for name in protocols for base in re.findall(rf"protocol {name}: (\w+)", code)]
     handlers = "".join(re.findall(rf"\.serve\(Temporal\.{message.name}\.self\).*\n", code))
     # All code can see the request of a start, which the run keeps, and any message within a request.
     if message in RULES.served.values() and message.name != "StartWorkflowExecutionRequest":
         aliases = [rf"extension {name}\b" for name in re.findall(rf"typealias (\w+) = Temporal\.{message.name}\b", code)]
-        code = blocks_with("|".join([rf"Temporal\.{message.name}\b", *aliases, *commands_with(message)])) + handlers
+        heads = "|".join([rf"Temporal\.{message.name}\b", *aliases, *commands_with(message)])
+        # A case of `ActivityControl` holds the request or its command.
+        controls = re.search(r"enum ActivityControl\b.*?\n}", code, re.DOTALL)[0]
+        for case in re.finditer(rf"case (\w+)\((?:{heads})", controls):
+            handlers += "".join(re.findall(rf"case \.{case[1]}\(.*\n", controls))
+        code = blocks_with(heads) + handlers
     extensions = blocks_with(rf"extension Temporal\.{message.full_name.partition('.v1.')[2]}\b")
     # Code that several requests share reads their fields through a protocol.
     for protocol in protocols:

@@ -156,10 +156,10 @@ final class TaskDispatcherTests: XCTestCase {
         let bench = Bench(try makeGroup())
         bench.start("w")
         bench.group.commit()
-        XCTAssertTrue(bench.dispatcher.isQueued(.workflow(1)))
+        XCTAssertNotNil(bench.dispatcher.entries[.workflow(1)])
         bench.dispatcher.propose(.terminate(.init(request: .init(workflowExecution: .init(workflowID: "w"))))) { _ in }
         bench.group.commit()
-        XCTAssertFalse(bench.dispatcher.isQueued(.workflow(1)))
+        XCTAssertNil(bench.dispatcher.entries[.workflow(1)])
     }
 
     func test_pollsAreBoundedInNumberAndInTime() throws {

@@ -74,22 +74,19 @@ package struct ActivityPart: RunPart {
     func problem(
         in activity: Temporal.ScheduleActivityTaskCommandAttributes, among open: OpenIDs<PendingActivity>
     ) -> CommandProblem? {
-        func bad(_ reason: String) -> CommandProblem {
-            CommandProblem(cause: .badScheduleActivityAttributes, reason: reason)
-        }
+        func bad(_ reason: String) -> CommandProblem { CommandProblem(.badScheduleActivityAttributes, reason) }
         if activity.activityID.isEmpty { return bad("the activity has no id") }
         if activity.activityType?.name.isEmpty ?? true { return bad("the activity has no type") }
         if open.contains(activity.activityID) {
-            return CommandProblem(
-                cause: .scheduleActivityDuplicateID, reason: "an activity '\(activity.activityID)' is open already")
+            return CommandProblem(.scheduleActivityDuplicateID, "an activity '\(activity.activityID)' is open already")
         }
         if activity.scheduleToCloseTimeout.milliseconds == 0, activity.startToCloseTimeout.milliseconds == 0 {
             return bad("the activity needs a start-to-close or a schedule-to-close timeout")
         }
         guard open.count < Self.openActivityCountMax else {
             return CommandProblem(
-                cause: .pendingActivitiesLimitExceeded,
-                reason: "\(open.count) activities are open; at most \(Self.openActivityCountMax) may be")
+                .pendingActivitiesLimitExceeded,
+                "\(open.count) activities are open; at most \(Self.openActivityCountMax) may be")
         }
         return nil
     }
@@ -108,20 +105,17 @@ package struct ActivityPart: RunPart {
         var activity = asked
         activity.fillTimeouts(runTimeout: timeoutMax(change.rules))
         activity.retryPolicy = (asked.retryPolicy ?? Temporal.RetryPolicy()).filled
-        let queue = activity.taskQueue?.name ?? ""
-        activity.taskQueue = Temporal.TaskQueue(
-            name: queue.isEmpty ? run.request.taskQueue?.name ?? "" : queue, kind: .normal)
+        let queue = activity.taskQueue.name
+        activity.taskQueue = .normal(queue.isEmpty ? run.request.taskQueue.name : queue)
         let scheduledID = run.append(
-            .activityTaskScheduledEventAttributes(
-                Temporal.ActivityTaskScheduledEventAttributes(
-                    activityID: activity.activityID, activityType: activity.activityType, taskQueue: activity.taskQueue,
-                    header: activity.header, input: activity.input,
-                    scheduleToCloseTimeout: activity.scheduleToCloseTimeout,
-                    scheduleToStartTimeout: activity.scheduleToStartTimeout,
-                    startToCloseTimeout: activity.startToCloseTimeout, heartbeatTimeout: activity.heartbeatTimeout,
-                    workflowTaskCompletedEventID: completedID, retryPolicy: activity.retryPolicy,
-                    useWorkflowBuildID: activity.useWorkflowBuildID, priority: activity.priority ?? [])),
-            change, userMetadata: metadata)
+            .activityTaskScheduled(
+                activityID: activity.activityID, activityType: activity.activityType, taskQueue: activity.taskQueue,
+                header: activity.header, input: activity.input, scheduleToCloseTimeout: activity.scheduleToCloseTimeout,
+                scheduleToStartTimeout: activity.scheduleToStartTimeout,
+                startToCloseTimeout: activity.startToCloseTimeout, heartbeatTimeout: activity.heartbeatTimeout,
+                workflowTaskCompletedEventID: completedID, retryPolicy: activity.retryPolicy,
+                useWorkflowBuildID: activity.useWorkflowBuildID, priority: activity.priority ?? []), change,
+            userMetadata: metadata)
         activity.input = []
         activity.header = []
         if !change.rules.fillsAllFields, activity.priority == [] { activity.priority = nil }
@@ -132,7 +126,7 @@ package struct ActivityPart: RunPart {
                 scheduledEventID: scheduledID, attributes: activity, attempt: 1, scheduledMilliseconds: change.now,
                 attemptMilliseconds: change.now, isQueued: true,
                 optionByteCount: change.rules.boundsState ? Int64(activity.optionByteCount) : 0, isHeld: run.isPaused))
-        change.effects.append(.activityQueued(run.id.index, scheduledEventID: scheduledID))
+        announce(scheduledID, &change)
         return scheduledID
     }
 
@@ -175,10 +169,8 @@ package struct ActivityPart: RunPart {
         case .completed:
             close(
                 at: index,
-                .activityTaskCompletedEventAttributes(
-                    Temporal.ActivityTaskCompletedEventAttributes(
-                        result: end.content, scheduledEventID: activity.scheduledEventID, identity: end.identity)),
-                &change)
+                .activityTaskCompleted(
+                    result: end.content, scheduledEventID: activity.scheduledEventID, identity: end.identity), &change)
         case .canceled:
             guard activity.cancelRequestedEventID > 0 else {
                 throw .invalid(
@@ -187,11 +179,9 @@ package struct ActivityPart: RunPart {
             }
             close(
                 at: index,
-                .activityTaskCanceledEventAttributes(
-                    Temporal.ActivityTaskCanceledEventAttributes(
-                        details: end.content, latestCancelRequestedEventID: activity.cancelRequestedEventID,
-                        scheduledEventID: activity.scheduledEventID, identity: end.identity)),
-                &change)
+                .activityTaskCanceled(
+                    details: end.content, latestCancelRequestedEventID: activity.cancelRequestedEventID,
+                    scheduledEventID: activity.scheduledEventID, identity: end.identity), &change)
         case .failed, .unrecognized:
             if !end.heartbeatDetails.isEmpty, fits(end.heartbeatDetails, at: index, change) {
                 modify(index) { $0.heartbeatDetails = end.heartbeatDetails }
@@ -200,11 +190,9 @@ package struct ActivityPart: RunPart {
             guard retryState != .inProgress else { break }
             close(
                 at: index,
-                .activityTaskFailedEventAttributes(
-                    Temporal.ActivityTaskFailedEventAttributes(
-                        failure: end.content, scheduledEventID: activity.scheduledEventID, identity: end.identity,
-                        retryState: retryState)),
-                &change)
+                .activityTaskFailed(
+                    failure: end.content, scheduledEventID: activity.scheduledEventID, identity: end.identity,
+                    retryState: retryState), &change)
         }
         return .done
     }
@@ -226,9 +214,7 @@ package struct ActivityPart: RunPart {
     }
 
     /// Ends the activity. The event of its start enters the history now.
-    func close(
-        at index: Int, _ end: Temporal.HistoryEvent.Attributes, _ change: inout Change
-    ) {
+    func close(at index: Int, _ end: EventAttributes, _ change: inout Change) {
         if run.kind == .activity { return run.asActivity.finish(end, change) }
         let activity = run.activityMemory.open.remove(at: index)
         withdraw(activity)
@@ -237,7 +223,8 @@ package struct ActivityPart: RunPart {
             scheduledEventID: activity.scheduledEventID, identity: activity.identity, requestID: activity.requestID,
             attempt: activity.attempt, lastFailure: activity.lastFailure)
         // An activity that no worker had gets no start event.
-        let wasStarted = activity.isStarted || end.isReport
+        let wasStarted =
+            activity.isStarted || end.eventType == .activityTaskCompleted || end.eventType == .activityTaskFailed
         let isDated = change.rules.datesActivityStarts && activity.isStarted
         run.record(
             wasStarted ? [.activityTaskStartedEventAttributes(start), end] : [end],
@@ -286,9 +273,7 @@ package struct ActivityPart: RunPart {
         _ scheduledID: Int64, _ completedID: Int64, _ change: borrowing Change
     ) {
         let requestedID = run.append(
-            .activityTaskCancelRequestedEventAttributes(
-                Temporal.ActivityTaskCancelRequestedEventAttributes(
-                    scheduledEventID: scheduledID, workflowTaskCompletedEventID: completedID)),
+            .activityTaskCancelRequested(scheduledEventID: scheduledID, workflowTaskCompletedEventID: completedID),
             change)
         guard let index = run.activityMemory.open.index(ofEvent: scheduledID) else { return }
         modify(index) { $0.cancelRequestedEventID = requestedID }
@@ -296,11 +281,9 @@ package struct ActivityPart: RunPart {
         guard !self[index].isStarted else { return }
         withdraw(run.activityMemory.open.remove(at: index))
         run.buffer(
-            .activityTaskCanceledEventAttributes(
-                Temporal.ActivityTaskCanceledEventAttributes(
-                    details: Temporal.Payload.list(text: "ACTIVITY_ID_NOT_STARTED"),
-                    latestCancelRequestedEventID: requestedID, scheduledEventID: scheduledID)),
-            change)
+            .activityTaskCanceled(
+                details: Temporal.Payload.list(text: "ACTIVITY_ID_NOT_STARTED"),
+                latestCancelRequestedEventID: requestedID, scheduledEventID: scheduledID), change)
     }
 
     // MARK: - Time
@@ -311,18 +294,18 @@ package struct ActivityPart: RunPart {
         guard let (due, timeout) = activity.nextDeadline, due <= change.now else { return false }
         guard let timeout else {
             modify(index) { $0.isQueued = true }
-            change.effects.append(.activityQueued(run.id.index, scheduledEventID: activity.scheduledEventID))
+            announce(activity.scheduledEventID, &change)
             return true
         }
         let isExact = change.rules.reportsTimeoutsExactly
         var failure = Temporal.Failure(
-            message: "activity \(timeout.name) timeout", source: "Server",
+            message: "activity \(timeout.title) timeout", source: "Server",
             failureInfo: .timeoutFailureInfo(
-                Temporal.TimeoutFailureInfo(timeoutType: timeout, lastHeartbeatDetails: activity.heartbeatDetails)))
+                .init(timeoutType: timeout, lastHeartbeatDetails: activity.heartbeatDetails)))
         var retryState = Temporal.RetryState.timeout
         if timeout == .startToClose || timeout == .heartbeat {
             var kept = failure
-            if isExact { kept.failureInfo = .timeoutFailureInfo(Temporal.TimeoutFailureInfo(timeoutType: timeout)) }
+            if isExact { kept.failureInfo = .timeoutFailureInfo(.init(timeoutType: timeout)) }
             retryState = retry(at: index, after: kept.encoded(), change)
             if retryState == .inProgress { return true }
             // An attempt that begins at once has the same deadline as the whole activity, if only that was given.
@@ -333,8 +316,7 @@ package struct ActivityPart: RunPart {
                     : "activity ScheduleToClose timeout"
                 retryState = .timeout
                 failure.failureInfo = .timeoutFailureInfo(
-                    Temporal.TimeoutFailureInfo(
-                        timeoutType: .scheduleToClose, lastHeartbeatDetails: activity.heartbeatDetails))
+                    .init(timeoutType: .scheduleToClose, lastHeartbeatDetails: activity.heartbeatDetails))
             }
         }
         // The failure and the details may each be as large as a whole message.
@@ -343,9 +325,8 @@ package struct ActivityPart: RunPart {
         }
         close(
             at: index,
-            .activityTaskTimedOutEventAttributes(
-                Temporal.ActivityTaskTimedOutEventAttributes(
-                    failure: failure.encoded(), scheduledEventID: activity.scheduledEventID, retryState: retryState)),
+            .activityTaskTimedOut(
+                failure: failure.encoded(), scheduledEventID: activity.scheduledEventID, retryState: retryState),
             &change)
         return true
     }
@@ -356,15 +337,5 @@ package struct ActivityPart: RunPart {
             || run.state.bufferedEvents.contains { $0.attributes?.endedActivity == scheduledEventID }
             // Scheduled by the same completion: its id is known by counting.
             || schedulesMore && scheduledEventID > run.history.count
-    }
-}
-
-extension Temporal.HistoryEvent.Attributes {
-    /// A worker or a client has reported how the activity ended.
-    fileprivate var isReport: Bool {
-        switch self {
-        case .activityTaskCompletedEventAttributes, .activityTaskFailedEventAttributes: true
-        default: false
-        }
     }
 }

@@ -1,8 +1,6 @@
-import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.StartActivity: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.StartActivity: AnyLevelCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -12,8 +10,7 @@ extension ExecutionCommand.StartActivity: EngineCommand {
     }
 }
 
-extension ExecutionCommand.ReturnActivity: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.ReturnActivity: AnyLevelCommand {
     var runTarget: Target { .own(token.run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -24,8 +21,7 @@ extension ExecutionCommand.ReturnActivity: EngineCommand {
     }
 }
 
-extension ExecutionCommand.EndActivity: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.EndActivity: AnyLevelCommand {
     var runTarget: Target { Target(target) }
     var expectedTasks: ExpectedTasks { target.token.map { .nextWorkflowTask(of: $0.run) } ?? .none }
 
@@ -37,8 +33,7 @@ extension ExecutionCommand.EndActivity: EngineCommand {
     }
 }
 
-extension ExecutionCommand.Heartbeat: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.Heartbeat: AnyLevelCommand {
     var runTarget: Target { Target(target) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -49,38 +44,18 @@ extension ExecutionCommand.Heartbeat: EngineCommand {
     }
 }
 
-extension ExecutionCommand.PauseActivity: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { Target(request.activityID, of: request.run) }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.control(.pause(request), &change)
-    }
+extension ExecutionCommand.PauseActivity: ControlCommand {
+    var control: ActivityControl { .pause(request) }
 }
 
-extension ExecutionCommand.UnpauseActivity: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { Target(request.activityID, of: request.run) }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.control(.unpause(self), &change)
-    }
+extension ExecutionCommand.UnpauseActivity: ControlCommand {
+    var control: ActivityControl { .unpause(self) }
 }
 
-extension ExecutionCommand.ResetActivity: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { Target(request.activityID, of: request.run) }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.control(.reset(request), &change)
-    }
+extension ExecutionCommand.ResetActivity: ControlCommand {
+    var control: ActivityControl { .reset(request) }
 }
 
-extension ExecutionCommand.ActivityOptions: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { Target(request.activityID, of: request.run) }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.control(.options(request), &change)
-    }
+extension ExecutionCommand.ActivityOptions: ControlCommand {
+    var control: ActivityControl { .options(request) }
 }

@@ -8,22 +8,27 @@ enum ActivityControl {
     case reset(Temporal.ResetActivityExecutionRequest)
     case options(Temporal.UpdateActivityExecutionOptionsRequest)
 
-    typealias Names = (run: Temporal.WorkflowExecution, activityID: String, requestID: String)
-
-    var names: Names {
+    var names: (run: Temporal.WorkflowExecution, activityID: String, requestID: String) {
         switch self {
-        case .pause(let request): request.names
-        case .unpause(let unpause): unpause.request.names
-        case .reset(let request): request.names
-        case .options(let request): request.names
+        case .pause(let request): (request.execution, request.activityID, request.requestID)
+        case .unpause(let asked): (asked.request.execution, asked.request.activityID, asked.request.requestID)
+        case .reset(let request): (request.execution, request.activityID, request.requestID)
+        case .options(let request): (request.execution, request.activityID, request.requestID)
         }
     }
 }
 
-extension ExecutionMachine {
-    func control(_ control: ActivityControl, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+/// A command that controls an activity, with or without a workflow.
+protocol ControlCommand: AnyLevelCommand {
+    var control: ActivityControl { get }
+}
+
+extension ControlCommand {
+    var runTarget: Target { Target(control.names.activityID, of: control.names.run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let (execution, activityID, _) = control.names
-        return try update(run(ofActivity: activityID, in: execution), &change) {
+        return try engine.update(engine.run(ofActivity: activityID, in: execution), &change) {
             run, change throws(ExecutionRejection) in
             if let answer = run.activities.answer(toRepeated: control, change.rules) { return answer }
             let result =
@@ -37,27 +42,21 @@ extension ExecutionMachine {
 
 extension ActivityPart {
     func apply(_ control: ActivityControl, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard let index = run.activityMemory.open.index(of: control.names.activityID, change.rules) else {
+            throw .notFound("the workflow has no open activity '\(control.names.activityID)'")
+        }
         switch control {
-        case .pause(let request): try pause(request, &change)
-        case .unpause(let request): try unpause(request, &change)
-        case .reset(let request): try reset(request, &change)
-        case .options(let request): try changeOptions(request, &change)
+        case .pause(let request): pause(index, request, change)
+        case .unpause(let request): unpause(index, request, &change)
+        case .reset(let request): reset(index, request, &change)
+        case .options(let request): return try changeOptions(index, request, &change)
         }
-    }
-
-    private func activityIndex(of activityID: String, _ rules: Rules) throws(ExecutionRejection) -> Int {
-        guard let index = run.activityMemory.open.index(of: activityID, rules) else {
-            throw .notFound("the workflow has no open activity '\(activityID)'")
-        }
-        return index
+        return .done
     }
 
     /// No further attempt begins. One that is under way hears of it by its next heartbeat.
-    func pause(
-        _ request: Temporal.PauseActivityExecutionRequest, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        let index = try activityIndex(of: request.activityID, change.rules)
-        guard self[index].pause == nil else { return .done }
+    private func pause(_ index: Int, _ request: Temporal.PauseActivityExecutionRequest, _ change: borrowing Change) {
+        guard self[index].pause == nil else { return }
         withdraw(self[index])
         let pause = ActivityPause(
             milliseconds: change.now, identity: request.identity, reason: request.reason,
@@ -66,28 +65,20 @@ extension ActivityPart {
             $0.pause = pause
             if !$0.isStarted { $0.isQueued = false }
         }
-        return .done
     }
 
-    func unpause(
-        _ unpause: ExecutionCommand.UnpauseActivity, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        let index = try activityIndex(of: unpause.request.activityID, change.rules)
-        guard self[index].pause != nil else { return .done }
+    private func unpause(_ index: Int, _ unpause: ExecutionCommand.UnpauseActivity, _ change: inout Change) {
+        guard self[index].pause != nil else { return }
         modify(index) {
             $0.pause = nil
             if unpause.resetsAttempts { $0.attempt = 1 }
             if unpause.resetsHeartbeat { $0.heartbeatDetails = [] }
         }
         beginAttempt(index, within: unpause.request.jitter, &change)
-        return .done
     }
 
     /// Restarts the activity at its first attempt.
-    func reset(
-        _ request: Temporal.ResetActivityExecutionRequest, _ change: inout Change
-    ) throws(ExecutionRejection) -> ExecutionResult {
-        let index = try activityIndex(of: request.activityID, change.rules)
+    private func reset(_ index: Int, _ request: Temporal.ResetActivityExecutionRequest, _ change: inout Change) {
         if request.restoreOriginalOptions { restoreOptions(index) }
         modify(index) {
             if request.resetHeartbeat { $0.heartbeatDetails = [] }
@@ -100,7 +91,6 @@ extension ActivityPart {
             }
         }
         beginAttempt(index, within: request.jitter, &change)
-        return .done
     }
 
     /// Queues the next attempt now or at a random time within `jitter`, unless one is under way or the activity is paused.
@@ -121,15 +111,14 @@ extension ActivityPart {
         }
         // The activity may have timed out during a pause.
         if advance(at: index, &change) || delay > 0 { return }
-        change.effects.append(.activityQueued(run.id.index, scheduledEventID: self[index].scheduledEventID))
+        announce(self[index].scheduledEventID, &change)
     }
 
     // MARK: - Options
 
-    func changeOptions(
-        _ request: Temporal.UpdateActivityExecutionOptionsRequest, _ change: inout Change
+    private func changeOptions(
+        _ index: Int, _ request: Temporal.UpdateActivityExecutionOptionsRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let index = try activityIndex(of: request.activityID, change.rules)
         let before = self[index].backoff
         if request.restoreOriginal { restoreOptions(index) }
         let asked = request.activityOptions ?? Temporal.ActivityOptions()
@@ -146,9 +135,7 @@ extension ActivityPart {
         else { throw .invalid("the activity needs a start-to-close or a schedule-to-close timeout") }
         if attributes.taskQueue?.name.isEmpty ?? true { throw .invalid("the activity needs a task queue") }
         if let reason = Validation.activity(attributes) { throw .invalid(reason) }
-        if change.rules.takesAllOptionPaths, let reason = Validation.priority(asked.priority ?? []) {
-            throw .invalid(reason)
-        }
+        if change.rules.takesAllOptionPaths { try Validation.refuse(for: Validation.priority(asked.priority ?? [])) }
         attributes.fillTimeouts(runTimeout: timeoutMax(change.rules))
         attributes.retryPolicy = attributes.retryPolicy?.filled
         if !change.rules.fillsAllFields, attributes.priority == [] { attributes.priority = nil }
@@ -167,10 +154,7 @@ extension ActivityPart {
             modify(index) { [now = change.now] in $0.attemptMilliseconds = max(due, now) }
         }
         // The attempt may belong to another task queue now.
-        if self[index].isQueued, !self[index].isStarted {
-            change.effects.append(
-                .activityQueued(run.id.index, scheduledEventID: self[index].scheduledEventID))
-        }
+        if self[index].isQueued, !self[index].isStarted { announce(self[index].scheduledEventID, &change) }
         return .options(answeredOptions(of: self[index], change.rules))
     }
 
@@ -187,8 +171,7 @@ extension ActivityPart {
 
     private func restoreOptions(_ index: Int) {
         guard
-            case .activityTaskScheduledEventAttributes(let scheduled)? =
-                run.history.event(self[index].scheduledEventID)?.attributes
+            case .activityTaskScheduledEventAttributes(let scheduled)? = run.history[self[index].scheduledEventID]
         else { return }
         var original = scheduled.command
         // The event does not tell an empty priority from none.
@@ -217,9 +200,7 @@ extension ActivityPart {
             $0.isHeld = false
             if !$0.isStarted { $0.attemptMilliseconds = max($0.attemptMilliseconds, now) }
         }
-        if !advance(at: index, &change), self[index].isWaiting {
-            change.effects.append(.activityQueued(run.id.index, scheduledEventID: eventID))
-        }
+        if !advance(at: index, &change), self[index].isWaiting { announce(eventID, &change) }
     }
 }
 
@@ -228,7 +209,7 @@ extension PendingActivity {
     fileprivate var backoff: Int64 { attributes.retryPolicy?.delay(after: attempt - 1) ?? 0 }
 
     public var options: Temporal.ActivityOptions {
-        Temporal.ActivityOptions(
+        .init(
             taskQueue: attributes.taskQueue, scheduleToCloseTimeout: attributes.scheduleToCloseTimeout,
             scheduleToStartTimeout: attributes.scheduleToStartTimeout,
             startToCloseTimeout: attributes.startToCloseTimeout, heartbeatTimeout: attributes.heartbeatTimeout,
@@ -239,7 +220,7 @@ extension PendingActivity {
 extension Temporal.ActivityTaskScheduledEventAttributes {
     /// The command that scheduled the activity, without the input and the header.
     var command: Temporal.ScheduleActivityTaskCommandAttributes {
-        Temporal.ScheduleActivityTaskCommandAttributes(
+        .init(
             activityID: activityID, activityType: activityType, taskQueue: taskQueue,
             scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout,
             startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, retryPolicy: retryPolicy,
@@ -254,7 +235,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
         let asked = options.retryPolicy ?? Temporal.RetryPolicy()
         switch path {
         case "task_queue", "task_queue.name", "taskQueue.name":
-            taskQueue = Temporal.TaskQueue(name: options.taskQueue?.name ?? "", kind: .normal)
+            taskQueue = .normal(options.taskQueue.name)
         case "schedule_to_close_timeout", "scheduleToCloseTimeout":
             scheduleToCloseTimeout = options.scheduleToCloseTimeout
         case "schedule_to_start_timeout", "scheduleToStartTimeout":
@@ -295,22 +276,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
     }
 }
 
-extension Temporal.PauseActivityExecutionRequest {
-    fileprivate var names: ActivityControl.Names { (run, activityID, requestID) }
-    var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
-}
-
-extension Temporal.UnpauseActivityExecutionRequest {
-    fileprivate var names: ActivityControl.Names { (run, activityID, requestID) }
-    var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
-}
-
-extension Temporal.ResetActivityExecutionRequest {
-    fileprivate var names: ActivityControl.Names { (run, activityID, requestID) }
-    var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
-}
-
-extension Temporal.UpdateActivityExecutionOptionsRequest {
-    fileprivate var names: ActivityControl.Names { (run, activityID, requestID) }
-    var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
-}
+extension Temporal.PauseActivityExecutionRequest: RunNaming {}
+extension Temporal.UnpauseActivityExecutionRequest: RunNaming {}
+extension Temporal.ResetActivityExecutionRequest: RunNaming {}
+extension Temporal.UpdateActivityExecutionOptionsRequest: RunNaming {}

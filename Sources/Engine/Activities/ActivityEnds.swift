@@ -8,22 +8,22 @@ import RaftoralTemporalMessages
 
 extension StandaloneActivityRun {
     /// - Parameter end: the event that would end an activity of a workflow.
-    func finish(_ end: Temporal.HistoryEvent.Attributes, _ change: borrowing Change) {
+    func finish(_ end: EventAttributes, _ change: borrowing Change) {
         var status = Temporal.WorkflowExecutionStatus.canceled
-        let last: Temporal.HistoryEvent.Attributes
+        let last: EventAttributes
         var reporter: String?
         switch end {
         case .activityTaskCompletedEventAttributes(let end):
             (status, reporter) = (.completed, end.identity)
-            last = .workflowExecutionCompletedEventAttributes(.init(result: end.result))
+            last = .workflowExecutionCompleted(result: end.result)
         case .activityTaskFailedEventAttributes(let end):
             (status, reporter) = (.failed, end.identity)
-            last = .workflowExecutionFailedEventAttributes(.init(failure: end.failure, retryState: end.retryState))
+            last = .workflowExecutionFailed(failure: end.failure, retryState: end.retryState)
         case .activityTaskTimedOutEventAttributes(let end):
             status = .timedOut
-            last = .workflowExecutionFailedEventAttributes(.init(failure: end.failure, retryState: end.retryState))
+            last = .workflowExecutionFailed(failure: end.failure, retryState: end.retryState)
         case .activityTaskCanceledEventAttributes(let end):
-            last = .workflowExecutionCanceledEventAttributes(.init(details: end.details))
+            last = .workflowExecutionCanceled(details: end.details)
         default: invariantBroken("the event ends an activity")
         }
         guard let index = try? openIndex() else { invariantBroken("a running activity has its attempt") }
@@ -40,7 +40,7 @@ extension StandaloneActivityRun {
     package var outcome: Temporal.ActivityExecutionOutcome? {
         guard !run.isRunning else { return nil }
         var info = [UInt8]()
-        switch run.history.event(run.history.count)?.attributes {
+        switch run.history.last {
         case .workflowExecutionCompletedEventAttributes(let end): return .init(value: .result(end.result))
         case .workflowExecutionFailedEventAttributes(let end):
             return .init(value: .failure(end.failure), retryState: end.retryState)
@@ -58,8 +58,7 @@ extension StandaloneActivityRun {
     }
 }
 
-extension ExecutionCommand.CancelStandaloneActivity: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.CancelStandaloneActivity: RulesLevelCommand {
     var runTarget: Target { .standalone(.activity, id: request.activityID, runID: request.runID) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -77,20 +76,20 @@ extension ExecutionCommand.CancelStandaloneActivity: EngineCommand {
             var reason = Temporal.Payload(text: request.reason, type: "")
             reason.metadata["type"] = nil
             let details = Temporal.Payloads(payloads: [reason]).encoded()
-            run.asActivity.finish(.activityTaskCanceledEventAttributes(.init(details: details)), change)
+            run.asActivity.finish(.activityTaskCanceled(details: details), change)
             return .done
         }
     }
 }
 
-extension ExecutionCommand.TerminateStandaloneActivity: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.TerminateStandaloneActivity: RulesLevelCommand {
     var runTarget: Target { .standalone(.activity, id: request.activityID, runID: request.runID) }
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(.activity, id: request.activityID, runID: request.runID)
-        if run.state.status == .terminated, run.standaloneActivity.isLastControl(request.requestID) { return .done }
+        let isRepeated = request.requestID.repeats(run.standaloneActivity.controlRequestID)
+        if run.state.status == .terminated, isRepeated { return .done }
         _ = try run.asActivity.openIndex()
         return engine.update(run, &change) { run, change in
             run.standaloneActivity.controlRequestID = request.requestID
@@ -99,22 +98,13 @@ extension ExecutionCommand.TerminateStandaloneActivity: EngineCommand {
     }
 }
 
-extension ExecutionCommand.DeleteStandaloneActivity: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.DeleteStandaloneActivity: RulesLevelCommand {
     var runTarget: Target { .standalone(.activity, id: request.activityID, runID: request.runID) }
     var isStoredAtOnce: Bool { true }
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.find(.activity, id: request.activityID, runID: request.runID), &change) {
-            run, change in
-            if run.isRunning {
-                _ = run.terminate(
-                    .init(reason: "Delete activity execution", identity: ExecutionMachine.identity), &change)
-            }
-            run.state.isDeleted = true
-            run.activities.shortenLingering(change)
-            return .done
-        }
+        let run = try engine.find(.activity, id: request.activityID, runID: request.runID)
+        return engine.update(run, &change) { $0.delete(&$1) }
     }
 }

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -75,7 +74,7 @@ extension Temporal.StartActivityExecutionRequest {
     /// The same activity as a workflow asks for it, without the input and the header.
     fileprivate var command: Temporal.ScheduleActivityTaskCommandAttributes {
         .init(
-            activityID: activityID, activityType: activityType, taskQueue: .init(name: taskQueue?.name ?? ""),
+            activityID: activityID, activityType: activityType, taskQueue: .init(name: taskQueue.name),
             scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout,
             startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, retryPolicy: retryPolicy,
             priority: priority.isEmpty ? nil : priority)
@@ -108,12 +107,11 @@ extension Validation {
     }
 }
 
-extension ExecutionCommand.StartStandaloneActivity: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.StartStandaloneActivity: RulesLevelCommand {
     var runTarget: Target { .standalone(.activity, id: request.activityID, runID: "") }
     var expectedTasks: ExpectedTasks {
         guard request.startDelay.milliseconds == 0 else { return .none }
-        return .firstTask(.activity, id: request.activityID, queue: request.taskQueue?.name ?? "")
+        return .firstTask(.activity, id: request.activityID, queue: request.taskQueue.name)
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -132,13 +130,12 @@ extension ExecutionCommand.StartStandaloneActivity: EngineCommand {
         var state = ExecutionState(
             runID: self.runID,
             request: .init(
-                workflowID: request.activityID, workflowType: .init(name: request.activityType?.name ?? ""),
-                taskQueue: .init(name: request.taskQueue?.name ?? ""), requestID: request.requestID,
-                searchAttributes: attributes),
-            status: .running, startedMilliseconds: change.now, executionMilliseconds: change.now + delay)
+                workflowID: request.activityID, workflowType: .init(name: request.activityType.name),
+                taskQueue: .init(name: request.taskQueue.name), requestID: request.requestID,
+                searchAttributes: attributes), status: .running, startedMilliseconds: change.now,
+            executionMilliseconds: change.now + delay)
         state.standalone = .activity(
-            StandaloneActivity(firstDelayMilliseconds: delay, nexusContext: request.propagatedNexusSerializationContext)
-        )
+            .init(firstDelayMilliseconds: delay, nexusContext: request.propagatedNexusSerializationContext))
         return engine.update(engine.insert(state, change), &change) { run, change in
             run.asActivity.schedule(request, &change)
             run.callbacks.register(request.completionCallbacks, requestID: request.requestID, isAttached: false, change)

@@ -9,7 +9,7 @@ extension ActivityPart {
     ) throws(ExecutionRejection) -> ExecutionResult {
         guard let index = run.activityMemory.open.index(ofEvent: start.scheduledEventID), self[index].isWaiting,
             self[index].attempt == start.attempt, run.version.takes(self[index], on: WorkerVersion(start.version)),
-            start.taskQueue.isEmpty || start.taskQueue.isExactly(self[index].attributes.taskQueue?.name ?? "")
+            start.taskQueue.isEmpty || start.taskQueue.isExactly(self[index].attributes.taskQueue.name)
         else { throw .notFound("the activity task is gone") }
         if run.version.mustMove(before: WorkerVersion(start.version)) {
             run.version.move(to: WorkerVersion(start.version), &change)
@@ -77,6 +77,11 @@ extension ActivityPart {
         return tokens
     }
 
+    /// Tells the leader that an attempt waits for a worker.
+    func announce(_ scheduledEventID: Int64, _ change: inout Change) {
+        change.effects.append(.activityQueued(run.id.index, scheduledEventID: scheduledEventID))
+    }
+
     /// An attempt that waits for a worker leaves its queue.
     func withdraw(_ activity: PendingActivity) {
         if activity.isWaiting { run.activityMemory.withdrawn.append(activity.scheduledEventID) }
@@ -90,16 +95,15 @@ extension ActivityPart {
         if requestedID > 0 {
             close(
                 at: index,
-                .activityTaskCanceledEventAttributes(
-                    Temporal.ActivityTaskCanceledEventAttributes(
-                        latestCancelRequestedEventID: requestedID, scheduledEventID: token.scheduledEventID)), &change)
+                .activityTaskCanceled(
+                    latestCancelRequestedEventID: requestedID, scheduledEventID: token.scheduledEventID), &change)
             return .done
         }
         if self[index].pause != nil, change.rules.pausesReturnedAttempts {
             modify(index) { $0.isQueued = false }
             return .done
         }
-        change.effects.append(.activityQueued(run.id.index, scheduledEventID: token.scheduledEventID))
+        announce(token.scheduledEventID, &change)
         return .done
     }
 
@@ -137,13 +141,13 @@ extension ActivityPart {
     /// Queues the waiting attempts again, because their version or priority has changed.
     func requeue(_ change: inout Change) {
         for activity in run.activityMemory.open where activity.isWaiting {
-            change.effects.append(.activityQueued(run.id.index, scheduledEventID: activity.scheduledEventID))
+            announce(activity.scheduledEventID, &change)
         }
     }
 
     func mayBeginEagerly(_ activity: PendingActivity) -> Bool {
         run.priority(activity.attributes.priority).mayBeEager
-            && run.namespace?.settings(.activity, activity.attributes.taskQueue?.name ?? "")?.holdsTasksBack != true
+            && run.namespace?.settings(.activity, activity.attributes.taskQueue.name)?.holdsTasksBack != true
     }
 
     /// The answer for the worker that has taken the attempt, or nil if the attempt has ended already.
@@ -155,12 +159,11 @@ extension ActivityPart {
             taskToken: token.encoded(), workflowNamespace: run.namespaceName,
             workflowType: run.kind == .workflow ? run.request.workflowType : nil,
             workflowExecution: run.kind == .workflow ? run.execution : .init(),
-            activityType: activity.attributes.activityType,
-            activityID: activity.attributes.activityID,
+            activityType: activity.attributes.activityType, activityID: activity.attributes.activityID,
             header: scheduled.header, input: scheduled.input, heartbeatDetails: activity.heartbeatDetails,
-            scheduledTime: Temporal.Timestamp(milliseconds: activity.scheduledMilliseconds),
-            currentAttemptScheduledTime: Temporal.Timestamp(milliseconds: activity.attemptMilliseconds),
-            startedTime: Temporal.Timestamp(milliseconds: activity.startedMilliseconds), attempt: activity.attempt,
+            scheduledTime: .init(milliseconds: activity.scheduledMilliseconds),
+            currentAttemptScheduledTime: .init(milliseconds: activity.attemptMilliseconds),
+            startedTime: .init(milliseconds: activity.startedMilliseconds), attempt: activity.attempt,
             scheduleToCloseTimeout: activity.attributes.scheduleToCloseTimeout,
             startToCloseTimeout: activity.attributes.startToCloseTimeout,
             heartbeatTimeout: activity.attributes.heartbeatTimeout, retryPolicy: activity.attributes.retryPolicy,

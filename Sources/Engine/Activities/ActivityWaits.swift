@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -22,11 +21,11 @@ extension PendingActivity {
 
     fileprivate func wait(_ kind: Wait.Kind, _ failure: Temporal.Failure? = nil) -> Wait {
         var wait = Wait(
-            kind: kind, queue: attributes.taskQueue?.name ?? "",
+            kind: kind, queue: attributes.taskQueue.name,
             sinceMilliseconds: kind == .queuedActivity
                 ? attemptMilliseconds : pause?.milliseconds ?? scheduledMilliseconds,
-            untilMilliseconds: isQueued || pause != nil ? 0 : attemptMilliseconds,
-            name: attributes.activityType?.name ?? "", activityID: attributes.activityID, attempt: attempt)
+            untilMilliseconds: isQueued || pause != nil ? 0 : attemptMilliseconds, name: attributes.activityType.name,
+            activityID: attributes.activityID, attempt: attempt)
         guard kind == .activityFails else { return wait }
         wait.failingActivity = wait.name
         wait.message = failure?.message.shortened(to: Trouble.messageByteCountMax) ?? ""

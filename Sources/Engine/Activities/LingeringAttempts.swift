@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -35,19 +34,17 @@ extension ActivityPart {
     /// A deleted run stays as long as its attempts linger. Only a limit is worth that for a silent one.
     func shortenLingering(_ change: borrowing Change) {
         let latest = change.now + Self.lingeringMillisecondsMax
-        for (index, attempt) in run.state.lingeringAttempts.enumerated() where !isLimited(attempt.slot) {
+        for (index, attempt) in lingering.enumerated() where !isLimited(attempt.slot) {
             run.state.lingeringAttempts[index].dueMilliseconds = min(attempt.dueMilliseconds, latest)
         }
     }
 
-    var backgroundDeadline: Int64? {
-        run.state.lingeringAttempts.isEmpty ? nil : run.state.lingeringAttempts.map(\.dueMilliseconds).min()
-    }
+    var backgroundDeadline: Int64? { lingering.isEmpty ? nil : lingering.map(\.dueMilliseconds).min() }
 
     func advanceBackground(to now: Int64) { if !run.isRunning { endLingering { $0.dueMilliseconds <= now } } }
 
     func endLingering(where isOver: (LingeringAttempt) -> Bool) {
-        for attempt in run.state.lingeringAttempts where isOver(attempt) { run.slot.free(attempt.slot) }
+        for attempt in lingering where isOver(attempt) { run.slot.free(attempt.slot) }
         run.state.lingeringAttempts.removeAll(where: isOver)
     }
 }

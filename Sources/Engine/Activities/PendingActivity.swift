@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -74,18 +73,6 @@ extension Temporal.ScheduleActivityTaskCommandAttributes {
     }
 }
 
-extension Temporal.TimeoutType {
-    var name: String {
-        switch self {
-        case .startToClose: "StartToClose"
-        case .scheduleToStart: "ScheduleToStart"
-        case .scheduleToClose: "ScheduleToClose"
-        case .heartbeat: "Heartbeat"
-        case .unspecified, .unrecognized: "Unspecified"
-        }
-    }
-}
-
 extension Temporal.Payload {
     /// `temporal.api.common.v1.Payloads` with one text in JSON.
     static func list(text: String) -> [UInt8] {
@@ -104,7 +91,7 @@ extension PendingActivity: Pending {
 
 extension ExecutionState {
     /// Rebuilds the activities of a reset from an event before its point.
-    mutating func replayActivities(_ attributes: Temporal.HistoryEvent.Attributes, id: Int64, now: Int64) {
+    mutating func replayActivities(_ attributes: EventAttributes, id: Int64, now: Int64) {
         switch attributes {
         case .activityTaskScheduledEventAttributes(let scheduled):
             activities.append(

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -34,7 +33,7 @@ package struct StandaloneActivityRun {
     ) throws(ExecutionRejection) -> ExecutionResult {
         // Protocol level 7 keeps one request id, and none of a change of options.
         let requestID = if case .options = control { "" } else { control.names.requestID }
-        if run.standaloneActivity.isLastControl(requestID) { return .done }
+        if requestID.repeats(run.standaloneActivity.controlRequestID) { return .done }
         let index = try openIndex()
         let (activity, name) = (run.activities[index], "activity '\(run.request.workflowID)'")
         switch control {
@@ -67,7 +66,7 @@ package struct StandaloneActivityRun {
             milliseconds = span.milliseconds
         }
         defer { followQueue() }
-        _ = try run.activities.changeOptions(others, &change)
+        _ = try run.activities.apply(.options(others), &change)
         if let milliseconds { delay(index, by: milliseconds, change) }
         return .options(run.activities.answeredOptions(of: run.activities[index], change.rules))
     }
@@ -100,7 +99,7 @@ package struct StandaloneActivityRun {
     /// Lists have the queue of the run.
     private func followQueue() {
         guard let activity = run.activityMemory.open.element(ofEvent: 1) else { return }
-        run.state.request.taskQueue = .init(name: activity.attributes.taskQueue?.name ?? "")
+        run.state.request.taskQueue = .init(name: activity.attributes.taskQueue.name)
     }
 }
 
@@ -112,8 +111,6 @@ extension StandaloneActivity {
             $0 + $1.count
         }
     }
-
-    func isLastControl(_ requestID: String) -> Bool { !requestID.isEmpty && controlRequestID.isExactly(requestID) }
 
     mutating func countHeartbeat(at milliseconds: Int64) {
         (heartbeatCount, heartbeatMilliseconds) = (heartbeatCount + 1, milliseconds)

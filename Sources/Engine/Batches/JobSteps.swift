@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 
 /// The feature that has the progress of batch jobs.
@@ -56,8 +55,7 @@ extension ExecutionRejection {
     }
 }
 
-extension ExecutionCommand.BatchStep: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.BatchStep: AnyLevelCommand {
     var runTarget: Target { subject?.runTarget ?? .none }
     func receivers(from run: Execution) -> [RunName] { subject?.receivers(from: run) ?? [] }
 
@@ -94,5 +92,27 @@ extension ExecutionCommand.BatchStep: EngineCommand {
         }
         keeper.didTake(step, problem: problem)
         return .done
+    }
+}
+
+extension ExecutionCommand.StartBatch: RulesLevelCommand, RunlessCommand {
+    var freesSpace: Bool {
+        switch request.operation {
+        case .deletionOperation?, .terminationOperation?, .deleteActivitiesOperation?, .terminateActivitiesOperation?:
+            true
+        default: false
+        }
+    }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.applyToComponent(.startBatch(self), change)
+    }
+}
+
+extension ExecutionCommand.EndBatch: AnyLevelCommand, RunlessCommand {
+    var freesSpace: Bool { true }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.applyToComponent(.endBatch(self), change)
     }
 }

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralTemporalMessages
 
 /// How much an entry may read of other runs than its own. It follows from the replicated state alone, so all replicas stop at the
 /// same run. Further entries do the rest.

@@ -94,7 +94,7 @@ private struct DeploymentEdit {
 
     mutating func apply(_ request: Temporal.CreateWorkerDeploymentRequest) throws(ExecutionRejection) {
         if let record {
-            if !request.requestID.isEmpty, request.requestID.isExactly(record.requestID) { return }
+            if request.requestID.repeats(record.requestID) { return }
             throw .exists("Worker Deployment with name \"\(name)\" already exists")
         }
         record = existingOrNew(by: request.identity)
@@ -105,7 +105,7 @@ private struct DeploymentEdit {
         var new = try existing()
         let version = WorkerVersion(request.deploymentVersion)
         if let place = new.place(of: version.build) {
-            if !request.requestID.isEmpty, request.requestID.isExactly(new.versions[place].requestID) { return }
+            if request.requestID.repeats(new.versions[place].requestID) { return }
             throw .exists("Worker Deployment Version \"\(version.label)\" already exists")
         }
         let place = try add(version.build, to: &new)
@@ -285,10 +285,7 @@ extension ExecutionRejection {
     }
 }
 
-extension ExecutionCommand.Deployment: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
-
+extension ExecutionCommand.Deployment: RulesLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard let action = self.action else { throw .invalid("the command changes nothing of a deployment") }
         let name = action.deploymentName

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -14,7 +13,7 @@ extension VersionPart {
         let override = own.forced.flatMap { $0.isPinned || withOneTime && !$0.isAutoUpgrade ? $0 : nil }
         let version = override?.target ?? WorkerVersion(own.version)
         guard !version.isUnversioned,
-            queue.isExactly(run.request.taskQueue?.name ?? "")
+            queue.isExactly(run.request.taskQueue.name)
                 || run.namespace?.has(queue, .workflow, in: version) == true
         else { return nil }
         let isPinned = override != nil || own.behavior == .pinned && own.forced?.isAutoUpgrade != true
@@ -44,7 +43,7 @@ extension VersionPart {
         toSuccessor next: inout ExecutionState, _ initiator: Temporal.ContinueAsNewInitiator,
         _ asked: Temporal.ContinueAsNewVersioningBehavior = .unspecified
     ) {
-        next.versioning = inheritedVersioning(forSuccessorOn: next.request.taskQueue?.name ?? "", initiator, asked)
+        next.versioning = inheritedVersioning(forSuccessorOn: next.request.taskQueue.name, initiator, asked)
     }
 
     func begin(with versioning: RunVersioning?) { run.state.versioning = versioning }
@@ -54,7 +53,7 @@ extension ExecutionMachine {
     /// The versioning of the run that the command begins. Refuses an override that no worker could obey.
     func versioning(for start: ExecutionCommand.Start) throws(ExecutionRejection) -> RunVersioning? {
         guard start.parent != nil || !start.request.versioningOverride.isEmpty, rules.hasDeployments else { return nil }
-        let queue = start.request.taskQueue?.name ?? ""
+        let queue = start.request.taskQueue.name
         let inherited = start.parent.flatMap { cache[$0.run] }?
             .version.inheritedVersioning(forRunOn: queue, withOneTime: rules.inheritsOneTimeOverrides)
         guard let override = try scope.checked(start.request.versioningOverride, on: queue, pin: .unversioned) else {
@@ -82,7 +81,7 @@ extension RunVersioning {
 
 extension ExecutionState {
     /// Rebuilds the versioning of a reset from an event before its point.
-    mutating func replayVersioning(_ event: Temporal.HistoryEvent.Attributes) {
+    mutating func replayVersioning(_ event: EventAttributes) {
         var new = versioning ?? RunVersioning()
         switch event {
         case .workflowExecutionStartedEventAttributes(let start):

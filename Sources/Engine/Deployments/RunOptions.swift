@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -118,7 +117,7 @@ extension ExecutionState {
     fileprivate mutating func take(
         _ options: Temporal.WorkflowExecutionOptions?, _ mask: Temporal.FieldMask?, identity: String,
         in namespace: Namespace
-    ) throws(ExecutionRejection) -> Temporal.HistoryEvent.Attributes? {
+    ) throws(ExecutionRejection) -> EventAttributes? {
         let (oldOverride, old) = (versioning?.forced, (try? Temporal.Priority(decoding: request.priority)) ?? .init())
         let asked = (try? Temporal.Priority(decoding: options?.priority ?? [])) ?? .init()
         var (newOverride, new) = (oldOverride, old)
@@ -126,8 +125,7 @@ extension ExecutionState {
             switch option {
             case .versioning:
                 newOverride = try namespace.checked(
-                    options?.versioningOverride ?? [], on: request.taskQueue?.name ?? "",
-                    pin: versioning?.pin ?? .unversioned)
+                    options?.versioningOverride ?? [], on: request.taskQueue.name, pin: versioning?.pin ?? .unversioned)
             case .priority: new = asked
             case .priorityKey: new.priorityKey = asked.priorityKey
             case .fairnessKey: new.fairnessKey = asked.fairnessKey
@@ -155,8 +153,8 @@ extension ExecutionState {
     /// for the signals of the reset.
     mutating func takeOptions(
         of base: ExecutionState, _ reset: Temporal.ResetWorkflowExecutionRequest, in namespace: Namespace
-    ) throws(ExecutionRejection) -> [(event: Temporal.HistoryEvent.Attributes, links: [[UInt8]])] {
-        var events: [(event: Temporal.HistoryEvent.Attributes, links: [[UInt8]])] = []
+    ) throws(ExecutionRejection) -> [(event: EventAttributes, links: [[UInt8]])] {
+        var events: [(event: EventAttributes, links: [[UInt8]])] = []
         if base.versioning?.forced != versioning?.forced {
             var event = Temporal.WorkflowExecutionOptionsUpdatedEventAttributes()
             force(base.versioning?.forced, &event)
@@ -198,11 +196,22 @@ extension VersionPart {
             if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
             if run.waitsForLimit { change.effects.append(.admissionChanged(run.id.index)) }
             run.activities.requeue(&change)
-            run.record([event], needsWorker: false, &change)
+            run.record(event, needsWorker: false, &change)
         }
         return .runOptions(
             .init(
                 versioningOverride: run.state.versioning?.forced?.encoded() ?? [], priority: run.state.request.priority)
         )
+    }
+}
+
+extension ExecutionCommand.RunOptions: RulesLevelCommand {
+    var runTarget: Target { Target(request.workflowExecution, orNewestOf: firstRunID) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.running(request.workflowExecution, orNewestOf: firstRunID)
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            try run.version.changeOptions(request, in: engine.scope, &change)
+        }
     }
 }

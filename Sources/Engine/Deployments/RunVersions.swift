@@ -1,14 +1,10 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 extension ExecutionState {
     /// Nil: the run has met no versioned worker, and has had no override.
     package internal(set) var versioning: RunVersioning? {
-        get {
-            guard case .versioning(let versioning)? = versioningBox else { return nil }
-            return versioning
-        }
+        get { if case .versioning(let versioning)? = versioningBox { versioning } else { nil } }
         set { versioningBox = newValue.map { .versioning($0) } }
     }
 
@@ -113,7 +109,7 @@ package struct VersionPart: RunPart {
         return route
     }
 
-    private var queueName: String { run.request.taskQueue?.name ?? "" }
+    private var queueName: String { run.request.taskQueue.name }
 
     /// The version whose workers get its workflow tasks and queries.
     package var ofNextTask: WorkerVersion {
@@ -214,7 +210,7 @@ package struct VersionPart: RunPart {
     func takes(_ activity: PendingActivity, on worker: WorkerVersion) -> Bool {
         guard mayBeVersioned, let namespace = run.namespace else { return worker.isUnversioned }
         return !isMoving
-            && worker == namespace.version(for: route, on: activity.attributes.taskQueue?.name ?? "", .activity)
+            && worker == namespace.version(for: route, on: activity.attributes.taskQueue.name, .activity)
     }
 
     /// An activity must not run newer code than the workflow that gets its result. So the workflow moves to its target first.

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralEngineMessages
-import RaftoralModel
 import RaftoralTemporalMessages
 
 extension Execution { package var trouble: TroublePart { TroublePart(run: self) } }
@@ -138,10 +137,7 @@ extension ExecutionState {
 extension Temporal.WorkflowTaskFailedCause {
     var reportedName: String {
         switch self {
-        case .nonDeterministicError: "NonDeterministicError"
-        case .workflowWorkerUnhandledFailure: "WorkflowWorkerUnhandledFailure"
-        case .grpcMessageTooLarge: "GrpcMessageTooLarge"
-        case .featureDisabled: "FeatureDisabled"
+        case .nonDeterministicError, .workflowWorkerUnhandledFailure, .grpcMessageTooLarge, .featureDisabled: title
         default: refusalName ?? "Unspecified"
         }
     }

@@ -1,6 +1,5 @@
 import RaftoralEngineMessages
 import RaftoralModel
-import RaftoralBase
 
 /// The one thing that a running run waits for, as far as its state tells. Whether workers poll is known only to the leader.
 package struct Wait: Sendable {
@@ -64,7 +63,7 @@ extension Execution {
     /// - Parameter awaitedMessage: the signal or update that a function waits for, which only its history has.
     package func wait(awaitedMessage: String?) -> Wait? {
         guard isRunning else { return nil }
-        let queue = state.request.taskQueue?.name ?? ""
+        let queue = state.request.taskQueue.name
         if let pause = pause.current {
             return Wait(
                 kind: .workflowPaused, queue: queue, sinceMilliseconds: pause.milliseconds, message: pause.reason)

@@ -63,4 +63,216 @@ extension Temporal.HistoryEvent.Attributes {
         case .workflowExecutionUnpausedEventAttributes: .workflowExecutionUnpaused
         }
     }
+    /// The run that follows the one that this event ends.
+    var nextRunID: String? {
+        switch self {
+        case .workflowExecutionCompletedEventAttributes(let event): event.newExecutionRunID.isEmpty ? nil : event.newExecutionRunID
+        case .workflowExecutionFailedEventAttributes(let event): event.newExecutionRunID.isEmpty ? nil : event.newExecutionRunID
+        case .workflowExecutionTimedOutEventAttributes(let event): event.newExecutionRunID.isEmpty ? nil : event.newExecutionRunID
+        case .workflowExecutionContinuedAsNewEventAttributes(let event): event.newExecutionRunID.isEmpty ? nil : event.newExecutionRunID
+        default: nil
+        }
+    }
+    mutating func setStartedEventID(_ id: Int64) {
+        switch self {
+        case .activityTaskCompletedEventAttributes(var event): event.startedEventID = id; self = .activityTaskCompletedEventAttributes(event)
+        case .activityTaskFailedEventAttributes(var event): event.startedEventID = id; self = .activityTaskFailedEventAttributes(event)
+        case .activityTaskTimedOutEventAttributes(var event): event.startedEventID = id; self = .activityTaskTimedOutEventAttributes(event)
+        case .activityTaskCanceledEventAttributes(var event): event.startedEventID = id; self = .activityTaskCanceledEventAttributes(event)
+        case .childWorkflowExecutionCompletedEventAttributes(var event): event.startedEventID = id; self = .childWorkflowExecutionCompletedEventAttributes(event)
+        case .childWorkflowExecutionFailedEventAttributes(var event): event.startedEventID = id; self = .childWorkflowExecutionFailedEventAttributes(event)
+        case .childWorkflowExecutionCanceledEventAttributes(var event): event.startedEventID = id; self = .childWorkflowExecutionCanceledEventAttributes(event)
+        case .childWorkflowExecutionTimedOutEventAttributes(var event): event.startedEventID = id; self = .childWorkflowExecutionTimedOutEventAttributes(event)
+        case .childWorkflowExecutionTerminatedEventAttributes(var event): event.startedEventID = id; self = .childWorkflowExecutionTerminatedEventAttributes(event)
+        default: break
+        }
+    }
+    /// Returns the event with the id of the namespace, if it is about another workflow.
+    func naming(_ namespace: @autoclosure () -> String) -> Self {
+        switch self {
+        case .startChildWorkflowExecutionInitiatedEventAttributes(var event): event.namespaceID = namespace(); return .startChildWorkflowExecutionInitiatedEventAttributes(event)
+        case .startChildWorkflowExecutionFailedEventAttributes(var event): event.namespaceID = namespace(); return .startChildWorkflowExecutionFailedEventAttributes(event)
+        case .childWorkflowExecutionStartedEventAttributes(var event): event.namespaceID = namespace(); return .childWorkflowExecutionStartedEventAttributes(event)
+        case .childWorkflowExecutionCompletedEventAttributes(var event): event.namespaceID = namespace(); return .childWorkflowExecutionCompletedEventAttributes(event)
+        case .childWorkflowExecutionFailedEventAttributes(var event): event.namespaceID = namespace(); return .childWorkflowExecutionFailedEventAttributes(event)
+        case .childWorkflowExecutionCanceledEventAttributes(var event): event.namespaceID = namespace(); return .childWorkflowExecutionCanceledEventAttributes(event)
+        case .childWorkflowExecutionTimedOutEventAttributes(var event): event.namespaceID = namespace(); return .childWorkflowExecutionTimedOutEventAttributes(event)
+        case .childWorkflowExecutionTerminatedEventAttributes(var event): event.namespaceID = namespace(); return .childWorkflowExecutionTerminatedEventAttributes(event)
+        case .signalExternalWorkflowExecutionInitiatedEventAttributes(var event): event.namespaceID = namespace(); return .signalExternalWorkflowExecutionInitiatedEventAttributes(event)
+        case .signalExternalWorkflowExecutionFailedEventAttributes(var event): event.namespaceID = namespace(); return .signalExternalWorkflowExecutionFailedEventAttributes(event)
+        case .externalWorkflowExecutionSignaledEventAttributes(var event): event.namespaceID = namespace(); return .externalWorkflowExecutionSignaledEventAttributes(event)
+        case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(var event): event.namespaceID = namespace(); return .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(event)
+        case .requestCancelExternalWorkflowExecutionFailedEventAttributes(var event): event.namespaceID = namespace(); return .requestCancelExternalWorkflowExecutionFailedEventAttributes(event)
+        case .externalWorkflowExecutionCancelRequestedEventAttributes(var event): event.namespaceID = namespace(); return .externalWorkflowExecutionCancelRequestedEventAttributes(event)
+        default: return self
+        }
+    }
+    @inlinable package static func workflowExecutionStarted(workflowType: Temporal.WorkflowType? = nil, parentWorkflowNamespace: String = "", parentWorkflowExecution: Temporal.WorkflowExecution? = nil, parentInitiatedEventID: Int64 = 0, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, continuedExecutionRunID: String = "", initiator: Temporal.ContinueAsNewInitiator = .unspecified, continuedFailure: [UInt8] = [], lastCompletionResult: [UInt8] = [], originalExecutionRunID: String = "", identity: String = "", firstExecutionRunID: String = "", retryPolicy: Temporal.RetryPolicy? = nil, attempt: Int32 = 0, workflowExecutionExpirationTime: Temporal.Timestamp? = nil, cronSchedule: String = "", firstWorkflowTaskBackoff: Temporal.Duration? = nil, memo: [UInt8] = [], searchAttributes: [UInt8] = [], header: [UInt8] = [], parentWorkflowNamespaceID: String = "", workflowID: String = "", rootWorkflowExecution: Temporal.WorkflowExecution? = nil, priority: [UInt8] = [], completionCallbacks: [Temporal.Callback] = [], propagatedNexusSerializationContext: [UInt8] = [], eagerExecutionAccepted: Bool = false, versioningOverride: [UInt8] = [], inheritedPinnedVersion: [UInt8] = [], inheritedAutoUpgradeInfo: [UInt8] = []) -> Self {
+        .workflowExecutionStartedEventAttributes(.init(workflowType: workflowType, parentWorkflowNamespace: parentWorkflowNamespace, parentWorkflowExecution: parentWorkflowExecution, parentInitiatedEventID: parentInitiatedEventID, taskQueue: taskQueue, input: input, workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout, workflowTaskTimeout: workflowTaskTimeout, continuedExecutionRunID: continuedExecutionRunID, initiator: initiator, continuedFailure: continuedFailure, lastCompletionResult: lastCompletionResult, originalExecutionRunID: originalExecutionRunID, identity: identity, firstExecutionRunID: firstExecutionRunID, retryPolicy: retryPolicy, attempt: attempt, workflowExecutionExpirationTime: workflowExecutionExpirationTime, cronSchedule: cronSchedule, firstWorkflowTaskBackoff: firstWorkflowTaskBackoff, memo: memo, searchAttributes: searchAttributes, header: header, parentWorkflowNamespaceID: parentWorkflowNamespaceID, workflowID: workflowID, rootWorkflowExecution: rootWorkflowExecution, priority: priority, completionCallbacks: completionCallbacks, propagatedNexusSerializationContext: propagatedNexusSerializationContext, eagerExecutionAccepted: eagerExecutionAccepted, versioningOverride: versioningOverride, inheritedPinnedVersion: inheritedPinnedVersion, inheritedAutoUpgradeInfo: inheritedAutoUpgradeInfo))
+    }
+    @inlinable package static func workflowExecutionCompleted(result: [UInt8] = [], workflowTaskCompletedEventID: Int64 = 0, newExecutionRunID: String = "") -> Self {
+        .workflowExecutionCompletedEventAttributes(.init(result: result, workflowTaskCompletedEventID: workflowTaskCompletedEventID, newExecutionRunID: newExecutionRunID))
+    }
+    @inlinable package static func workflowExecutionFailed(failure: [UInt8] = [], retryState: Temporal.RetryState = .unspecified, workflowTaskCompletedEventID: Int64 = 0, newExecutionRunID: String = "") -> Self {
+        .workflowExecutionFailedEventAttributes(.init(failure: failure, retryState: retryState, workflowTaskCompletedEventID: workflowTaskCompletedEventID, newExecutionRunID: newExecutionRunID))
+    }
+    @inlinable package static func workflowExecutionTimedOut(retryState: Temporal.RetryState = .unspecified, newExecutionRunID: String = "") -> Self {
+        .workflowExecutionTimedOutEventAttributes(.init(retryState: retryState, newExecutionRunID: newExecutionRunID))
+    }
+    @inlinable package static func workflowTaskScheduled(taskQueue: Temporal.TaskQueue? = nil, startToCloseTimeout: Temporal.Duration? = nil, attempt: Int32 = 0) -> Self {
+        .workflowTaskScheduledEventAttributes(.init(taskQueue: taskQueue, startToCloseTimeout: startToCloseTimeout, attempt: attempt))
+    }
+    @inlinable package static func workflowTaskStarted(scheduledEventID: Int64 = 0, identity: String = "", requestID: String = "", suggestContinueAsNew: Bool = false, historySizeBytes: Int64 = 0, targetWorkerDeploymentVersionChanged: Bool = false, suggestContinueAsNewReasons: [Temporal.SuggestContinueAsNewReason] = []) -> Self {
+        .workflowTaskStartedEventAttributes(.init(scheduledEventID: scheduledEventID, identity: identity, requestID: requestID, suggestContinueAsNew: suggestContinueAsNew, historySizeBytes: historySizeBytes, targetWorkerDeploymentVersionChanged: targetWorkerDeploymentVersionChanged, suggestContinueAsNewReasons: suggestContinueAsNewReasons))
+    }
+    @inlinable package static func workflowTaskCompleted(scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, identity: String = "", binaryChecksum: String = "", workerVersion: Temporal.WorkerVersionStamp? = nil, sdkMetadata: [UInt8] = [], meteringMetadata: [UInt8] = [], versioningBehavior: Temporal.VersioningBehavior = .unspecified, workerDeploymentName: String = "", deploymentVersion: [UInt8] = []) -> Self {
+        .workflowTaskCompletedEventAttributes(.init(scheduledEventID: scheduledEventID, startedEventID: startedEventID, identity: identity, binaryChecksum: binaryChecksum, workerVersion: workerVersion, sdkMetadata: sdkMetadata, meteringMetadata: meteringMetadata, versioningBehavior: versioningBehavior, workerDeploymentName: workerDeploymentName, deploymentVersion: deploymentVersion))
+    }
+    @inlinable package static func workflowTaskTimedOut(scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, timeoutType: Temporal.TimeoutType = .unspecified) -> Self {
+        .workflowTaskTimedOutEventAttributes(.init(scheduledEventID: scheduledEventID, startedEventID: startedEventID, timeoutType: timeoutType))
+    }
+    @inlinable package static func workflowTaskFailed(scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, cause: Temporal.WorkflowTaskFailedCause = .unspecified, failure: [UInt8] = [], identity: String = "", baseRunID: String = "", newRunID: String = "") -> Self {
+        .workflowTaskFailedEventAttributes(.init(scheduledEventID: scheduledEventID, startedEventID: startedEventID, cause: cause, failure: failure, identity: identity, baseRunID: baseRunID, newRunID: newRunID))
+    }
+    @inlinable package static func activityTaskScheduled(activityID: String = "", activityType: Temporal.ActivityType? = nil, taskQueue: Temporal.TaskQueue? = nil, header: [UInt8] = [], input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, workflowTaskCompletedEventID: Int64 = 0, retryPolicy: Temporal.RetryPolicy? = nil, useWorkflowBuildID: Bool = false, priority: [UInt8] = []) -> Self {
+        .activityTaskScheduledEventAttributes(.init(activityID: activityID, activityType: activityType, taskQueue: taskQueue, header: header, input: input, scheduleToCloseTimeout: scheduleToCloseTimeout, scheduleToStartTimeout: scheduleToStartTimeout, startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, workflowTaskCompletedEventID: workflowTaskCompletedEventID, retryPolicy: retryPolicy, useWorkflowBuildID: useWorkflowBuildID, priority: priority))
+    }
+    @inlinable package static func activityTaskStarted(scheduledEventID: Int64 = 0, identity: String = "", requestID: String = "", attempt: Int32 = 0, lastFailure: [UInt8] = []) -> Self {
+        .activityTaskStartedEventAttributes(.init(scheduledEventID: scheduledEventID, identity: identity, requestID: requestID, attempt: attempt, lastFailure: lastFailure))
+    }
+    @inlinable package static func activityTaskCompleted(result: [UInt8] = [], scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, identity: String = "") -> Self {
+        .activityTaskCompletedEventAttributes(.init(result: result, scheduledEventID: scheduledEventID, startedEventID: startedEventID, identity: identity))
+    }
+    @inlinable package static func activityTaskFailed(failure: [UInt8] = [], scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, identity: String = "", retryState: Temporal.RetryState = .unspecified) -> Self {
+        .activityTaskFailedEventAttributes(.init(failure: failure, scheduledEventID: scheduledEventID, startedEventID: startedEventID, identity: identity, retryState: retryState))
+    }
+    @inlinable package static func activityTaskTimedOut(failure: [UInt8] = [], scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, retryState: Temporal.RetryState = .unspecified) -> Self {
+        .activityTaskTimedOutEventAttributes(.init(failure: failure, scheduledEventID: scheduledEventID, startedEventID: startedEventID, retryState: retryState))
+    }
+    @inlinable package static func timerStarted(timerID: String = "", startToFireTimeout: Temporal.Duration? = nil, workflowTaskCompletedEventID: Int64 = 0) -> Self {
+        .timerStartedEventAttributes(.init(timerID: timerID, startToFireTimeout: startToFireTimeout, workflowTaskCompletedEventID: workflowTaskCompletedEventID))
+    }
+    @inlinable package static func timerFired(timerID: String = "", startedEventID: Int64 = 0) -> Self {
+        .timerFiredEventAttributes(.init(timerID: timerID, startedEventID: startedEventID))
+    }
+    @inlinable package static func activityTaskCancelRequested(scheduledEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0) -> Self {
+        .activityTaskCancelRequestedEventAttributes(.init(scheduledEventID: scheduledEventID, workflowTaskCompletedEventID: workflowTaskCompletedEventID))
+    }
+    @inlinable package static func activityTaskCanceled(details: [UInt8] = [], latestCancelRequestedEventID: Int64 = 0, scheduledEventID: Int64 = 0, startedEventID: Int64 = 0, identity: String = "") -> Self {
+        .activityTaskCanceledEventAttributes(.init(details: details, latestCancelRequestedEventID: latestCancelRequestedEventID, scheduledEventID: scheduledEventID, startedEventID: startedEventID, identity: identity))
+    }
+    @inlinable package static func timerCanceled(timerID: String = "", startedEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0, identity: String = "") -> Self {
+        .timerCanceledEventAttributes(.init(timerID: timerID, startedEventID: startedEventID, workflowTaskCompletedEventID: workflowTaskCompletedEventID, identity: identity))
+    }
+    @inlinable package static func markerRecorded(markerName: String = "", details: [String: [UInt8]] = [:], workflowTaskCompletedEventID: Int64 = 0, header: [UInt8] = [], failure: [UInt8] = []) -> Self {
+        .markerRecordedEventAttributes(.init(markerName: markerName, details: details, workflowTaskCompletedEventID: workflowTaskCompletedEventID, header: header, failure: failure))
+    }
+    @inlinable package static func workflowExecutionSignaled(signalName: String = "", input: [UInt8] = [], identity: String = "", header: [UInt8] = [], externalWorkflowExecution: Temporal.WorkflowExecution? = nil, requestID: String = "") -> Self {
+        .workflowExecutionSignaledEventAttributes(.init(signalName: signalName, input: input, identity: identity, header: header, externalWorkflowExecution: externalWorkflowExecution, requestID: requestID))
+    }
+    @inlinable package static func workflowExecutionTerminated(reason: String = "", details: [UInt8] = [], identity: String = "") -> Self {
+        .workflowExecutionTerminatedEventAttributes(.init(reason: reason, details: details, identity: identity))
+    }
+    @inlinable package static func workflowExecutionCancelRequested(cause: String = "", externalInitiatedEventID: Int64 = 0, externalWorkflowExecution: Temporal.WorkflowExecution? = nil, identity: String = "") -> Self {
+        .workflowExecutionCancelRequestedEventAttributes(.init(cause: cause, externalInitiatedEventID: externalInitiatedEventID, externalWorkflowExecution: externalWorkflowExecution, identity: identity))
+    }
+    @inlinable package static func workflowExecutionCanceled(workflowTaskCompletedEventID: Int64 = 0, details: [UInt8] = []) -> Self {
+        .workflowExecutionCanceledEventAttributes(.init(workflowTaskCompletedEventID: workflowTaskCompletedEventID, details: details))
+    }
+    @inlinable package static func upsertWorkflowSearchAttributes(workflowTaskCompletedEventID: Int64 = 0, searchAttributes: Temporal.SearchAttributes? = nil) -> Self {
+        .upsertWorkflowSearchAttributesEventAttributes(.init(workflowTaskCompletedEventID: workflowTaskCompletedEventID, searchAttributes: searchAttributes))
+    }
+    @inlinable package static func workflowPropertiesModified(workflowTaskCompletedEventID: Int64 = 0, upsertedMemo: Temporal.Memo? = nil) -> Self {
+        .workflowPropertiesModifiedEventAttributes(.init(workflowTaskCompletedEventID: workflowTaskCompletedEventID, upsertedMemo: upsertedMemo))
+    }
+    @inlinable package static func workflowExecutionContinuedAsNew(newExecutionRunID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, workflowTaskCompletedEventID: Int64 = 0, backoffStartInterval: Temporal.Duration? = nil, initiator: Temporal.ContinueAsNewInitiator = .unspecified, header: [UInt8] = [], memo: [UInt8] = [], searchAttributes: [UInt8] = [], inheritBuildID: Bool = false, initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior = .unspecified) -> Self {
+        .workflowExecutionContinuedAsNewEventAttributes(.init(newExecutionRunID: newExecutionRunID, workflowType: workflowType, taskQueue: taskQueue, input: input, workflowRunTimeout: workflowRunTimeout, workflowTaskTimeout: workflowTaskTimeout, workflowTaskCompletedEventID: workflowTaskCompletedEventID, backoffStartInterval: backoffStartInterval, initiator: initiator, header: header, memo: memo, searchAttributes: searchAttributes, inheritBuildID: inheritBuildID, initialVersioningBehavior: initialVersioningBehavior))
+    }
+    @inlinable package static func startChildWorkflowExecutionInitiated(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, taskQueue: Temporal.TaskQueue? = nil, input: [UInt8] = [], workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, workflowTaskTimeout: Temporal.Duration? = nil, parentClosePolicy: Temporal.ParentClosePolicy = .unspecified, control: String = "", workflowTaskCompletedEventID: Int64 = 0, workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy = .unspecified, retryPolicy: Temporal.RetryPolicy? = nil, cronSchedule: String = "", header: [UInt8] = [], memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, namespaceID: String = "", inheritBuildID: Bool = false, priority: [UInt8] = [], versioningOverride: [UInt8] = []) -> Self {
+        .startChildWorkflowExecutionInitiatedEventAttributes(.init(namespace: namespace, workflowID: workflowID, workflowType: workflowType, taskQueue: taskQueue, input: input, workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout, workflowTaskTimeout: workflowTaskTimeout, parentClosePolicy: parentClosePolicy, control: control, workflowTaskCompletedEventID: workflowTaskCompletedEventID, workflowIDReusePolicy: workflowIDReusePolicy, retryPolicy: retryPolicy, cronSchedule: cronSchedule, header: header, memo: memo, searchAttributes: searchAttributes, namespaceID: namespaceID, inheritBuildID: inheritBuildID, priority: priority, versioningOverride: versioningOverride))
+    }
+    @inlinable package static func startChildWorkflowExecutionFailed(namespace: String = "", workflowID: String = "", workflowType: Temporal.WorkflowType? = nil, cause: Temporal.StartChildWorkflowExecutionFailedCause = .unspecified, control: String = "", initiatedEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0, namespaceID: String = "") -> Self {
+        .startChildWorkflowExecutionFailedEventAttributes(.init(namespace: namespace, workflowID: workflowID, workflowType: workflowType, cause: cause, control: control, initiatedEventID: initiatedEventID, workflowTaskCompletedEventID: workflowTaskCompletedEventID, namespaceID: namespaceID))
+    }
+    @inlinable package static func childWorkflowExecutionStarted(namespace: String = "", initiatedEventID: Int64 = 0, workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, header: [UInt8] = [], namespaceID: String = "") -> Self {
+        .childWorkflowExecutionStartedEventAttributes(.init(namespace: namespace, initiatedEventID: initiatedEventID, workflowExecution: workflowExecution, workflowType: workflowType, header: header, namespaceID: namespaceID))
+    }
+    @inlinable package static func childWorkflowExecutionCompleted(result: [UInt8] = [], namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, namespaceID: String = "") -> Self {
+        .childWorkflowExecutionCompletedEventAttributes(.init(result: result, namespace: namespace, workflowExecution: workflowExecution, workflowType: workflowType, initiatedEventID: initiatedEventID, startedEventID: startedEventID, namespaceID: namespaceID))
+    }
+    @inlinable package static func childWorkflowExecutionFailed(failure: [UInt8] = [], namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, retryState: Temporal.RetryState = .unspecified, namespaceID: String = "") -> Self {
+        .childWorkflowExecutionFailedEventAttributes(.init(failure: failure, namespace: namespace, workflowExecution: workflowExecution, workflowType: workflowType, initiatedEventID: initiatedEventID, startedEventID: startedEventID, retryState: retryState, namespaceID: namespaceID))
+    }
+    @inlinable package static func childWorkflowExecutionCanceled(details: [UInt8] = [], namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, namespaceID: String = "") -> Self {
+        .childWorkflowExecutionCanceledEventAttributes(.init(details: details, namespace: namespace, workflowExecution: workflowExecution, workflowType: workflowType, initiatedEventID: initiatedEventID, startedEventID: startedEventID, namespaceID: namespaceID))
+    }
+    @inlinable package static func childWorkflowExecutionTimedOut(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, retryState: Temporal.RetryState = .unspecified, namespaceID: String = "") -> Self {
+        .childWorkflowExecutionTimedOutEventAttributes(.init(namespace: namespace, workflowExecution: workflowExecution, workflowType: workflowType, initiatedEventID: initiatedEventID, startedEventID: startedEventID, retryState: retryState, namespaceID: namespaceID))
+    }
+    @inlinable package static func childWorkflowExecutionTerminated(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, workflowType: Temporal.WorkflowType? = nil, initiatedEventID: Int64 = 0, startedEventID: Int64 = 0, namespaceID: String = "") -> Self {
+        .childWorkflowExecutionTerminatedEventAttributes(.init(namespace: namespace, workflowExecution: workflowExecution, workflowType: workflowType, initiatedEventID: initiatedEventID, startedEventID: startedEventID, namespaceID: namespaceID))
+    }
+    @inlinable package static func signalExternalWorkflowExecutionInitiated(workflowTaskCompletedEventID: Int64 = 0, namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, signalName: String = "", input: [UInt8] = [], control: String = "", childWorkflowOnly: Bool = false, header: [UInt8] = [], namespaceID: String = "") -> Self {
+        .signalExternalWorkflowExecutionInitiatedEventAttributes(.init(workflowTaskCompletedEventID: workflowTaskCompletedEventID, namespace: namespace, workflowExecution: workflowExecution, signalName: signalName, input: input, control: control, childWorkflowOnly: childWorkflowOnly, header: header, namespaceID: namespaceID))
+    }
+    @inlinable package static func signalExternalWorkflowExecutionFailed(cause: Temporal.SignalExternalWorkflowExecutionFailedCause = .unspecified, workflowTaskCompletedEventID: Int64 = 0, namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, initiatedEventID: Int64 = 0, control: String = "", namespaceID: String = "") -> Self {
+        .signalExternalWorkflowExecutionFailedEventAttributes(.init(cause: cause, workflowTaskCompletedEventID: workflowTaskCompletedEventID, namespace: namespace, workflowExecution: workflowExecution, initiatedEventID: initiatedEventID, control: control, namespaceID: namespaceID))
+    }
+    @inlinable package static func externalWorkflowExecutionSignaled(initiatedEventID: Int64 = 0, namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, control: String = "", namespaceID: String = "") -> Self {
+        .externalWorkflowExecutionSignaledEventAttributes(.init(initiatedEventID: initiatedEventID, namespace: namespace, workflowExecution: workflowExecution, control: control, namespaceID: namespaceID))
+    }
+    @inlinable package static func requestCancelExternalWorkflowExecutionInitiated(workflowTaskCompletedEventID: Int64 = 0, namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, control: String = "", childWorkflowOnly: Bool = false, reason: String = "", namespaceID: String = "") -> Self {
+        .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(.init(workflowTaskCompletedEventID: workflowTaskCompletedEventID, namespace: namespace, workflowExecution: workflowExecution, control: control, childWorkflowOnly: childWorkflowOnly, reason: reason, namespaceID: namespaceID))
+    }
+    @inlinable package static func requestCancelExternalWorkflowExecutionFailed(cause: Temporal.CancelExternalWorkflowExecutionFailedCause = .unspecified, workflowTaskCompletedEventID: Int64 = 0, namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, initiatedEventID: Int64 = 0, control: String = "", namespaceID: String = "") -> Self {
+        .requestCancelExternalWorkflowExecutionFailedEventAttributes(.init(cause: cause, workflowTaskCompletedEventID: workflowTaskCompletedEventID, namespace: namespace, workflowExecution: workflowExecution, initiatedEventID: initiatedEventID, control: control, namespaceID: namespaceID))
+    }
+    @inlinable package static func externalWorkflowExecutionCancelRequested(initiatedEventID: Int64 = 0, namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, namespaceID: String = "") -> Self {
+        .externalWorkflowExecutionCancelRequestedEventAttributes(.init(initiatedEventID: initiatedEventID, namespace: namespace, workflowExecution: workflowExecution, namespaceID: namespaceID))
+    }
+    @inlinable package static func nexusOperationScheduled(endpoint: String = "", service: String = "", operation: String = "", input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, nexusHeader: [String: String] = [:], workflowTaskCompletedEventID: Int64 = 0, requestID: String = "", endpointID: String = "", scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil) -> Self {
+        .nexusOperationScheduledEventAttributes(.init(endpoint: endpoint, service: service, operation: operation, input: input, scheduleToCloseTimeout: scheduleToCloseTimeout, nexusHeader: nexusHeader, workflowTaskCompletedEventID: workflowTaskCompletedEventID, requestID: requestID, endpointID: endpointID, scheduleToStartTimeout: scheduleToStartTimeout, startToCloseTimeout: startToCloseTimeout))
+    }
+    @inlinable package static func nexusOperationStarted(scheduledEventID: Int64 = 0, operationID: String = "", requestID: String = "", operationToken: String = "") -> Self {
+        .nexusOperationStartedEventAttributes(.init(scheduledEventID: scheduledEventID, operationID: operationID, requestID: requestID, operationToken: operationToken))
+    }
+    @inlinable package static func nexusOperationCompleted(scheduledEventID: Int64 = 0, result: [UInt8] = [], requestID: String = "") -> Self {
+        .nexusOperationCompletedEventAttributes(.init(scheduledEventID: scheduledEventID, result: result, requestID: requestID))
+    }
+    @inlinable package static func nexusOperationFailed(scheduledEventID: Int64 = 0, failure: [UInt8] = [], requestID: String = "") -> Self {
+        .nexusOperationFailedEventAttributes(.init(scheduledEventID: scheduledEventID, failure: failure, requestID: requestID))
+    }
+    @inlinable package static func nexusOperationCanceled(scheduledEventID: Int64 = 0, failure: [UInt8] = [], requestID: String = "") -> Self {
+        .nexusOperationCanceledEventAttributes(.init(scheduledEventID: scheduledEventID, failure: failure, requestID: requestID))
+    }
+    @inlinable package static func nexusOperationTimedOut(scheduledEventID: Int64 = 0, failure: [UInt8] = [], requestID: String = "") -> Self {
+        .nexusOperationTimedOutEventAttributes(.init(scheduledEventID: scheduledEventID, failure: failure, requestID: requestID))
+    }
+    @inlinable package static func nexusOperationCancelRequested(scheduledEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0) -> Self {
+        .nexusOperationCancelRequestedEventAttributes(.init(scheduledEventID: scheduledEventID, workflowTaskCompletedEventID: workflowTaskCompletedEventID))
+    }
+    @inlinable package static func nexusOperationCancelRequestCompleted(requestedEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0, scheduledEventID: Int64 = 0) -> Self {
+        .nexusOperationCancelRequestCompletedEventAttributes(.init(requestedEventID: requestedEventID, workflowTaskCompletedEventID: workflowTaskCompletedEventID, scheduledEventID: scheduledEventID))
+    }
+    @inlinable package static func nexusOperationCancelRequestFailed(requestedEventID: Int64 = 0, workflowTaskCompletedEventID: Int64 = 0, failure: [UInt8] = [], scheduledEventID: Int64 = 0) -> Self {
+        .nexusOperationCancelRequestFailedEventAttributes(.init(requestedEventID: requestedEventID, workflowTaskCompletedEventID: workflowTaskCompletedEventID, failure: failure, scheduledEventID: scheduledEventID))
+    }
+    @inlinable package static func workflowExecutionUpdateAccepted(protocolInstanceID: String = "", acceptedRequestMessageID: String = "", acceptedRequestSequencingEventID: Int64 = 0, acceptedRequest: [UInt8] = []) -> Self {
+        .workflowExecutionUpdateAcceptedEventAttributes(.init(protocolInstanceID: protocolInstanceID, acceptedRequestMessageID: acceptedRequestMessageID, acceptedRequestSequencingEventID: acceptedRequestSequencingEventID, acceptedRequest: acceptedRequest))
+    }
+    @inlinable package static func workflowExecutionUpdateCompleted(meta: Temporal.Meta? = nil, outcome: [UInt8] = [], acceptedEventID: Int64 = 0) -> Self {
+        .workflowExecutionUpdateCompletedEventAttributes(.init(meta: meta, outcome: outcome, acceptedEventID: acceptedEventID))
+    }
+    @inlinable package static func workflowExecutionUpdateAdmitted(request: [UInt8] = [], origin: Temporal.UpdateAdmittedEventOrigin = .unspecified) -> Self {
+        .workflowExecutionUpdateAdmittedEventAttributes(.init(request: request, origin: origin))
+    }
+    @inlinable package static func workflowExecutionOptionsUpdated(attachedRequestID: String = "", versioningOverride: [UInt8] = [], unsetVersioningOverride: Bool = false, identity: String = "", priority: [UInt8]? = nil, attachedCompletionCallbacks: [Temporal.Callback] = []) -> Self {
+        .workflowExecutionOptionsUpdatedEventAttributes(.init(attachedRequestID: attachedRequestID, versioningOverride: versioningOverride, unsetVersioningOverride: unsetVersioningOverride, identity: identity, priority: priority, attachedCompletionCallbacks: attachedCompletionCallbacks))
+    }
+    @inlinable package static func workflowExecutionPaused(identity: String = "", reason: String = "", requestID: String = "") -> Self {
+        .workflowExecutionPausedEventAttributes(.init(identity: identity, reason: reason, requestID: requestID))
+    }
+    @inlinable package static func workflowExecutionUnpaused(identity: String = "", reason: String = "", requestID: String = "") -> Self {
+        .workflowExecutionUnpausedEventAttributes(.init(identity: identity, reason: reason, requestID: requestID))
+    }
 }

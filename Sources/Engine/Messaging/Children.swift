@@ -31,19 +31,19 @@ package struct ChildPart: RunPart {
 
     func childIndex(ofEvent initiatedEventID: Int64) -> Int? {
         // The children are in the order of these events.
-        let index = run.state.children.partitioningIndex { $0.initiatedEventID >= initiatedEventID }
-        return index < run.state.children.count && run.state.children[index].initiatedEventID == initiatedEventID
+        let index = open.partitioningIndex { $0.initiatedEventID >= initiatedEventID }
+        return index < open.count && open[index].initiatedEventID == initiatedEventID
             ? index : nil
     }
 
     func problem(in child: Temporal.StartChildWorkflowExecutionCommandAttributes, openCount: Int) -> CommandProblem? {
         guard !child.workflowID.isEmpty, child.workflowType?.name.isEmpty == false else {
-            return CommandProblem(cause: .badStartChildExecutionAttributes, reason: "the child has no id or no type")
+            return CommandProblem(.badStartChildExecutionAttributes, "the child has no id or no type")
         }
         guard openCount < Self.openChildCountMax else {
             return CommandProblem(
-                cause: .pendingChildWorkflowsLimitExceeded,
-                reason: "\(openCount) children are open; at most \(Self.openChildCountMax) may be")
+                .pendingChildWorkflowsLimitExceeded,
+                "\(openCount) children are open; at most \(Self.openChildCountMax) may be")
         }
         return nil
     }
@@ -55,12 +55,9 @@ package struct ChildPart: RunPart {
     ) {
         var child = asked
         if child.taskQueue?.name.isEmpty ?? true { child.taskQueue = run.request.taskQueue }
-        child.taskQueue = Temporal.TaskQueue(name: child.taskQueue?.name ?? "", kind: .normal)
-        let runTimeout = shorter(child.workflowRunTimeout.milliseconds, child.workflowExecutionTimeout.milliseconds)
-        child.workflowRunTimeout = Temporal.Duration(milliseconds: runTimeout)
-        child.workflowTaskTimeout = Temporal.Duration(
-            milliseconds: WorkflowTaskPart.boundedTaskTimeout(
-                child.workflowTaskTimeout.milliseconds, runTimeout: runTimeout))
+        child.taskQueue = .normal(child.taskQueue.name)
+        child.workflowRunTimeout = .init(milliseconds: child.request.runTimeoutMilliseconds)
+        child.workflowTaskTimeout = .init(milliseconds: child.request.taskTimeoutMilliseconds)
         if child.parentClosePolicy == .unspecified { child.parentClosePolicy = .terminate }
         if !change.rules.obeysAllFields { child.versioningOverride = [] }
         if change.rules.recordsDetails {
@@ -68,33 +65,27 @@ package struct ChildPart: RunPart {
             child.searchAttributes?.clean(run.attributeTypes, change.rules)
         }
         let initiatedID = run.append(
-            .startChildWorkflowExecutionInitiatedEventAttributes(
-                Temporal.StartChildWorkflowExecutionInitiatedEventAttributes(
-                    namespace: run.namespaceName, workflowID: child.workflowID, workflowType: child.workflowType,
-                    taskQueue: child.taskQueue, input: child.input,
-                    workflowExecutionTimeout: child.workflowExecutionTimeout,
-                    workflowRunTimeout: child.workflowRunTimeout, workflowTaskTimeout: child.workflowTaskTimeout,
-                    parentClosePolicy: child.parentClosePolicy, control: child.control,
-                    workflowTaskCompletedEventID: completedID, workflowIDReusePolicy: child.workflowIDReusePolicy,
-                    retryPolicy: child.retryPolicy, cronSchedule: child.cronSchedule, header: child.header,
-                    memo: child.memo, searchAttributes: child.searchAttributes, inheritBuildID: child.inheritBuildID,
-                    priority: child.priority, versioningOverride: child.versioningOverride)),
-            change, userMetadata: metadata)
+            .startChildWorkflowExecutionInitiated(
+                namespace: run.namespaceName, workflowID: child.workflowID, workflowType: child.workflowType,
+                taskQueue: child.taskQueue, input: child.input,
+                workflowExecutionTimeout: child.workflowExecutionTimeout, workflowRunTimeout: child.workflowRunTimeout,
+                workflowTaskTimeout: child.workflowTaskTimeout, parentClosePolicy: child.parentClosePolicy,
+                control: child.control, workflowTaskCompletedEventID: completedID,
+                workflowIDReusePolicy: child.workflowIDReusePolicy, retryPolicy: child.retryPolicy,
+                cronSchedule: child.cronSchedule, header: child.header, memo: child.memo,
+                searchAttributes: child.searchAttributes, inheritBuildID: child.inheritBuildID,
+                priority: child.priority, versioningOverride: child.versioningOverride), change, userMetadata: metadata)
         invariant(open.last?.initiatedEventID ?? 0 < initiatedID, "children are in the order of their events")
         run.state.children.append(
             PendingChild(
                 initiatedEventID: initiatedID, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
-                workflowType: child.workflowType?.name ?? "", parentClosePolicy: child.parentClosePolicy))
-        run.outbox.send(
-            OutgoingMessage(
-                initiatedEventID: initiatedID, userMetadata: metadata,
-                content: .startChild(child)))
+                workflowType: child.workflowType.name, parentClosePolicy: child.parentClosePolicy))
+        run.outbox.send(.startChild(child), initiatedBy: initiatedID, userMetadata: metadata)
     }
 
     func problem(in functions: [ChildFunction]) -> CommandProblem? {
         functions.first { $0.state?.version == 0 }.map {
-            CommandProblem(
-                cause: .badStartChildExecutionAttributes, reason: "no node has a Swift workflow '\($0.type)' yet")
+            CommandProblem(.badStartChildExecutionAttributes, "no node has a Swift workflow '\($0.type)' yet")
         }
     }
 
@@ -107,88 +98,69 @@ package struct ChildPart: RunPart {
         guard run.isRunning, let index = childIndex(ofEvent: initiatedID) else { return }
         run.state.children[index].execution.runID = runID
         run.record(
-            [
-                .childWorkflowExecutionStartedEventAttributes(
-                    Temporal.ChildWorkflowExecutionStartedEventAttributes(
-                        namespace: run.namespaceName, initiatedEventID: initiatedID,
-                        workflowExecution: run.state.children[index].execution, workflowType: child.workflowType,
-                        header: child.header))
-            ], &change)
+            .childWorkflowExecutionStarted(
+                namespace: run.namespaceName, initiatedEventID: initiatedID, workflowExecution: open[index].execution,
+                workflowType: child.workflowType, header: child.header), &change)
     }
 
     /// A child that is reset ends twice. Only the first end counts.
-    func didEnd(_ end: Temporal.HistoryEvent.Attributes, _ change: inout Change) {
+    func didEnd(_ end: EventAttributes, _ change: inout Change) {
         guard run.isRunning, let initiatedID = end.endedChild, childIndex(ofEvent: initiatedID) != nil,
             !run.state.bufferedEvents.contains(where: { $0.attributes?.endedChild == initiatedID })
         else { return }
-        run.record([end], &change)
+        run.record(end, &change)
     }
 
     // MARK: - The end of a run
 
     /// The parent hears of the end of the last run of a chain, the children of that of their parent.
-    func notifyParentAndChildren(_ end: Temporal.HistoryEvent.Attributes) {
-        for child in run.state.children where child.parentClosePolicy != .abandon && !child.execution.runID.isEmpty {
-            run.outbox.send(
-                OutgoingMessage(
-                    content: .parentClosed(ParentClosed(child: child.execution, policy: child.parentClosePolicy))))
+    func notifyParentAndChildren(_ end: EventAttributes) {
+        for child in open where child.parentClosePolicy != .abandon && !child.execution.runID.isEmpty {
+            run.outbox.send(.parentClosed(.init(child: child.execution, policy: child.parentClosePolicy)))
         }
         guard run.successor == nil, let parent = run.state.parent, let event = childEnd(end, parent.initiatedEventID)
         else {
             return
         }
-        run.outbox.send(
-            OutgoingMessage(
-                content: .childEnd(
-                    ChildEnd(
-                        run: parent.run, event: Temporal.HistoryEvent(eventType: event.eventType, attributes: event))
-                )))
+        run.outbox.send(.childEnd(.init(run: parent.run, event: .init(eventType: event.eventType, attributes: event))))
     }
 
     /// The event by which the parent's history reports this end.
-    func childEnd(
-        _ end: Temporal.HistoryEvent.Attributes, _ initiatedID: Int64
-    ) -> Temporal.HistoryEvent.Attributes? {
+    func childEnd(_ end: EventAttributes, _ initiatedID: Int64) -> EventAttributes? {
         let child = run.execution
         let type = run.request.workflowType
         switch end {
         case .workflowExecutionCompletedEventAttributes(let end):
-            return .childWorkflowExecutionCompletedEventAttributes(
-                .init(
-                    result: end.result, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
-                    initiatedEventID: initiatedID))
+            return .childWorkflowExecutionCompleted(
+                result: end.result, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
+                initiatedEventID: initiatedID)
         case .workflowExecutionFailedEventAttributes(let end):
-            return .childWorkflowExecutionFailedEventAttributes(
-                .init(
-                    failure: end.failure, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
-                    initiatedEventID: initiatedID, retryState: end.retryState))
+            return .childWorkflowExecutionFailed(
+                failure: end.failure, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
+                initiatedEventID: initiatedID, retryState: end.retryState)
         case .workflowExecutionCanceledEventAttributes(let end):
-            return .childWorkflowExecutionCanceledEventAttributes(
-                .init(
-                    details: end.details, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
-                    initiatedEventID: initiatedID))
+            return .childWorkflowExecutionCanceled(
+                details: end.details, namespace: run.namespaceName, workflowExecution: child, workflowType: type,
+                initiatedEventID: initiatedID)
         case .workflowExecutionTimedOutEventAttributes(let end):
-            return .childWorkflowExecutionTimedOutEventAttributes(
-                .init(
-                    namespace: run.namespaceName, workflowExecution: child, workflowType: type,
-                    initiatedEventID: initiatedID, retryState: end.retryState))
+            return .childWorkflowExecutionTimedOut(
+                namespace: run.namespaceName, workflowExecution: child, workflowType: type,
+                initiatedEventID: initiatedID, retryState: end.retryState)
         case .workflowExecutionTerminatedEventAttributes:
-            return .childWorkflowExecutionTerminatedEventAttributes(
-                .init(
-                    namespace: run.namespaceName, workflowExecution: child, workflowType: type,
-                    initiatedEventID: initiatedID))
+            return .childWorkflowExecutionTerminated(
+                namespace: run.namespaceName, workflowExecution: child, workflowType: type,
+                initiatedEventID: initiatedID)
         default: return nil
         }
     }
 
     /// Sends this run the message that its child would have sent, had it been terminated. An entry of the new cluster delivers it.
     package func reportLoss(of child: PendingChild, in namespace: String) {
-        let end = Temporal.HistoryEvent.Attributes.childWorkflowExecutionTerminatedEventAttributes(
-            .init(
-                namespace: namespace, workflowExecution: child.execution, workflowType: .init(name: child.workflowType),
-                initiatedEventID: child.initiatedEventID))
+        let end = EventAttributes.childWorkflowExecutionTerminated(
+            namespace: namespace, workflowExecution: child.execution, workflowType: .init(name: child.workflowType),
+            initiatedEventID: child.initiatedEventID)
         let event = Temporal.HistoryEvent(eventType: end.eventType, attributes: end)
-        run.outbox.send(OutgoingMessage(content: .childEnd(ChildEnd(run: run.id.index, event: event))))
+        run.outbox.send(.childEnd(.init(run: run.id.index, event: event)))
     }
 }
 

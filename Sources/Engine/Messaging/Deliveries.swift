@@ -69,9 +69,7 @@ package struct Deliveries {
         case .cancel(let cancel): deliver(cancel, message, from: sender, &change)
         case .childEnd(let end):
             guard let parent = engine.lookUp(.index(end.run)), let attributes = end.event.attributes else { return }
-            engine.update(parent, &change) { run, change in
-                run.children.didEnd(attributes, &change)
-            }
+            engine.update(parent, &change) { $0.children.didEnd(attributes, &$1) }
         case .parentClosed(let closed): deliver(closed, from: sender, &change)
         case .completion(let completion): deliver(completion, from: sender, &change)
         case .loan(let loan): deliver(loan, from: sender, &change)
@@ -91,10 +89,9 @@ package struct Deliveries {
         guard parent.isRunning || child.parentClosePolicy == .abandon else { return }
         func refuse(_ cause: Temporal.StartChildWorkflowExecutionFailedCause) {
             report(
-                .startChildWorkflowExecutionFailedEventAttributes(
-                    Temporal.StartChildWorkflowExecutionFailedEventAttributes(
-                        namespace: engine.scope.name, workflowID: child.workflowID, workflowType: child.workflowType,
-                        cause: cause, control: child.control, initiatedEventID: message.initiatedEventID)), to: parent,
+                .startChildWorkflowExecutionFailed(
+                    namespace: engine.scope.name, workflowID: child.workflowID, workflowType: child.workflowType,
+                    cause: cause, control: child.control, initiatedEventID: message.initiatedEventID), to: parent,
                 &change)
         }
         guard isKnown(child.namespace) else { return refuse(.namespaceNotFound) }
@@ -117,9 +114,7 @@ package struct Deliveries {
         guard case .started(_, let runID, _, _)? = try? engine.starts.apply(start, &change) else {
             return refuse(.workflowAlreadyExists)
         }
-        engine.update(parent, &change) { run, change in
-            run.children.didStart(runID, child, message.initiatedEventID, &change)
-        }
+        engine.update(parent, &change) { $0.children.didStart(runID, child, message.initiatedEventID, &$1) }
     }
 
     private func deliver(_ closed: ParentClosed, from parent: Execution, _ change: inout Change) {
@@ -131,9 +126,7 @@ package struct Deliveries {
                 $0.requestCancel(.init(identity: ExecutionMachine.identity), &$1, from: parent.execution)
             }
         } else {
-            let request = Temporal.TerminateWorkflowExecutionRequest(
-                reason: "by parent close policy", identity: ExecutionMachine.identity)
-            engine.update(child, &change) { $0.terminate(request, &$1) }
+            engine.update(child, &change) { $0.terminate(because: "by parent close policy", &$1) }
         }
     }
 
@@ -166,25 +159,20 @@ package struct Deliveries {
         let receiver = isKnown ? receiver(signal.execution, childOnly: signal.childWorkflowOnly, of: sender) : nil
         guard let receiver, receiver.isRunning else {
             return report(
-                .signalExternalWorkflowExecutionFailedEventAttributes(
-                    Temporal.SignalExternalWorkflowExecutionFailedEventAttributes(
-                        cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
-                        namespace: engine.scope.name,
-                        workflowExecution: signal.execution, initiatedEventID: message.initiatedEventID,
-                        control: signal.control)), to: sender, &change)
+                .signalExternalWorkflowExecutionFailed(
+                    cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
+                    namespace: engine.scope.name, workflowExecution: signal.execution,
+                    initiatedEventID: message.initiatedEventID, control: signal.control), to: sender, &change)
         }
         let event = Temporal.WorkflowExecutionSignaledEventAttributes(
             signalName: signal.signalName, input: signal.input, identity: ExecutionMachine.identity,
             header: signal.header,
             externalWorkflowExecution: sender.execution)
-        engine.update(receiver, &change) { run, change in
-            run.record([.workflowExecutionSignaledEventAttributes(event)], &change)
-        }
+        engine.update(receiver, &change) { $0.record(.workflowExecutionSignaledEventAttributes(event), &$1) }
         report(
-            .externalWorkflowExecutionSignaledEventAttributes(
-                Temporal.ExternalWorkflowExecutionSignaledEventAttributes(
-                    initiatedEventID: message.initiatedEventID, namespace: engine.scope.name,
-                    workflowExecution: signal.execution, control: signal.control)), to: sender, &change)
+            .externalWorkflowExecutionSignaled(
+                initiatedEventID: message.initiatedEventID, namespace: engine.scope.name,
+                workflowExecution: signal.execution, control: signal.control), to: sender, &change)
     }
 
     /// To cancel what has ended is no mistake.
@@ -196,12 +184,10 @@ package struct Deliveries {
         let receiver = isKnown ? receiver(cancel.execution, childOnly: cancel.childWorkflowOnly, of: sender) : nil
         guard let receiver else {
             return report(
-                .requestCancelExternalWorkflowExecutionFailedEventAttributes(
-                    Temporal.RequestCancelExternalWorkflowExecutionFailedEventAttributes(
-                        cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
-                        namespace: engine.scope.name,
-                        workflowExecution: cancel.execution, initiatedEventID: message.initiatedEventID,
-                        control: cancel.control)), to: sender, &change)
+                .requestCancelExternalWorkflowExecutionFailed(
+                    cause: isKnown ? .externalWorkflowExecutionNotFound : .namespaceNotFound,
+                    namespace: engine.scope.name, workflowExecution: cancel.execution,
+                    initiatedEventID: message.initiatedEventID, control: cancel.control), to: sender, &change)
         }
         if receiver.isRunning {
             let request = Temporal.RequestCancelWorkflowExecutionRequest(
@@ -212,16 +198,13 @@ package struct Deliveries {
             }
         }
         report(
-            .externalWorkflowExecutionCancelRequestedEventAttributes(
-                Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes(
-                    initiatedEventID: message.initiatedEventID, namespace: engine.scope.name,
-                    workflowExecution: cancel.execution)), to: sender, &change)
+            .externalWorkflowExecutionCancelRequested(
+                initiatedEventID: message.initiatedEventID, namespace: engine.scope.name,
+                workflowExecution: cancel.execution), to: sender, &change)
     }
 
-    private func report(_ event: Temporal.HistoryEvent.Attributes, to sender: Execution, _ change: inout Change) {
+    private func report(_ event: EventAttributes, to sender: Execution, _ change: inout Change) {
         guard sender.isRunning else { return }
-        engine.update(sender, &change) { run, change in
-            run.record([event], &change)
-        }
+        engine.update(sender, &change) { $0.record(event, &$1) }
     }
 }

@@ -29,7 +29,8 @@ package struct OutboxPart: RunPart {
     }
 
     /// The message leaves with this entry, or with one of the next.
-    func send(_ message: OutgoingMessage) {
+    func send(_ content: OutgoingMessage.Content, initiatedBy eventID: Int64 = 0, userMetadata: [UInt8] = []) {
+        let message = OutgoingMessage(initiatedEventID: eventID, userMetadata: userMetadata, content: content)
         run.state.outbox.append(message)
         run.outboxMemory.byteCount += message.byteCount
     }
@@ -52,14 +53,9 @@ package struct OutboxPart: RunPart {
         -> CommandProblem?
     {
         guard signal.execution?.workflowID.isEmpty == false, !signal.signalName.isEmpty else {
-            return CommandProblem(
-                cause: .badSignalWorkflowExecutionAttributes, reason: "the signal has no name or no workflow id")
+            return CommandProblem(.badSignalWorkflowExecutionAttributes, "the signal has no name or no workflow id")
         }
-        guard openCount < Self.outgoingCountMax else {
-            return CommandProblem(
-                cause: .pendingSignalsLimitExceeded, reason: "\(openCount) messages to other workflows wait")
-        }
-        return nil
+        return lackOfRoom(openCount, .pendingSignalsLimitExceeded)
     }
 
     func problem(in cancel: Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes, openCount: Int)
@@ -67,15 +63,13 @@ package struct OutboxPart: RunPart {
     {
         guard !cancel.workflowID.isEmpty else {
             return CommandProblem(
-                cause: .badRequestCancelExternalWorkflowExecutionAttributes,
-                reason: "the request to cancel has no workflow id")
+                .badRequestCancelExternalWorkflowExecutionAttributes, "the request to cancel has no workflow id")
         }
-        guard openCount < Self.outgoingCountMax else {
-            return CommandProblem(
-                cause: .pendingRequestCancelLimitExceeded,
-                reason: "\(openCount) messages to other workflows wait")
-        }
-        return nil
+        return lackOfRoom(openCount, .pendingRequestCancelLimitExceeded)
+    }
+
+    private func lackOfRoom(_ openCount: Int, _ cause: Temporal.WorkflowTaskFailedCause) -> CommandProblem? {
+        openCount < Self.outgoingCountMax ? nil : CommandProblem(cause, "\(openCount) messages to other workflows wait")
     }
 
     func send(
@@ -83,14 +77,12 @@ package struct OutboxPart: RunPart {
         _ metadata: [UInt8], _ change: borrowing Change
     ) {
         let initiatedID = run.append(
-            .signalExternalWorkflowExecutionInitiatedEventAttributes(
-                Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes(
-                    workflowTaskCompletedEventID: completedID, namespace: run.namespaceName,
-                    workflowExecution: signal.execution, signalName: signal.signalName, input: signal.input,
-                    control: signal.control, childWorkflowOnly: signal.childWorkflowOnly, header: signal.header)),
-            change, userMetadata: metadata)
-        send(
-            OutgoingMessage(initiatedEventID: initiatedID, content: .signal(signal)))
+            .signalExternalWorkflowExecutionInitiated(
+                workflowTaskCompletedEventID: completedID, namespace: run.namespaceName,
+                workflowExecution: signal.execution, signalName: signal.signalName, input: signal.input,
+                control: signal.control, childWorkflowOnly: signal.childWorkflowOnly, header: signal.header), change,
+            userMetadata: metadata)
+        send(.signal(signal), initiatedBy: initiatedID)
     }
 
     func send(
@@ -98,14 +90,11 @@ package struct OutboxPart: RunPart {
         _ metadata: [UInt8], _ change: borrowing Change
     ) {
         let initiatedID = run.append(
-            .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(
-                Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes(
-                    workflowTaskCompletedEventID: completedID, namespace: run.namespaceName,
-                    workflowExecution: cancel.execution, control: cancel.control,
-                    childWorkflowOnly: cancel.childWorkflowOnly, reason: cancel.reason)),
-            change, userMetadata: metadata)
-        send(
-            OutgoingMessage(initiatedEventID: initiatedID, content: .cancel(cancel)))
+            .requestCancelExternalWorkflowExecutionInitiated(
+                workflowTaskCompletedEventID: completedID, namespace: run.namespaceName,
+                workflowExecution: cancel.execution, control: cancel.control,
+                childWorkflowOnly: cancel.childWorkflowOnly, reason: cancel.reason), change, userMetadata: metadata)
+        send(.cancel(cancel), initiatedBy: initiatedID)
     }
 
     /// Each wait is twice as long as the one before, so that many runs that wait for long cost few entries.
@@ -161,7 +150,7 @@ package struct OutboxPart: RunPart {
         // The children that end with it report to this run.
         let family: [RunName] = [.index(run.id.index), .index(run.state.parent?.run ?? 0)]
         return family + lender + callers
-            + receivers(of: children.map { .parentClosed(ParentClosed(child: $0.execution)) })
+            + receivers(of: children.map { .parentClosed(.init(child: $0.execution)) })
     }
 
     /// Says which functions the children are runs of that are about to begin.
@@ -176,9 +165,7 @@ package struct OutboxPart: RunPart {
     }
 }
 
-extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes {
-    var execution: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
-}
+extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes: RunNaming {}
 
 extension OutgoingMessage {
     var byteCount: Int { 200 + payloadByteCount }

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -22,7 +21,7 @@ extension OutboxPart {
 
 extension ExecutionState {
     /// Rebuilds the messages of a reset from an event before its point.
-    mutating func replayMessages(_ event: Temporal.HistoryEvent, _ attributes: Temporal.HistoryEvent.Attributes) {
+    mutating func replayMessages(_ event: Temporal.HistoryEvent, _ attributes: EventAttributes) {
         let id = event.eventID
         if let ended = attributes.endedChild { children.removeAll { $0.initiatedEventID == ended } }
         if let answered = attributes.answeredMessage { outbox.removeAll { $0.initiatedEventID == answered } }
@@ -34,7 +33,7 @@ extension ExecutionState {
             children.append(
                 PendingChild(
                     initiatedEventID: id, execution: Temporal.WorkflowExecution(workflowID: child.workflowID),
-                    workflowType: child.workflowType?.name ?? "", parentClosePolicy: child.parentClosePolicy))
+                    workflowType: child.workflowType.name, parentClosePolicy: child.parentClosePolicy))
         case .childWorkflowExecutionStartedEventAttributes(let started):
             for index in children.indices where children[index].initiatedEventID == started.initiatedEventID {
                 children[index].startedEventID = id

@@ -59,7 +59,7 @@ package struct SignalPart: RunPart {
             throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the signal")
         }
         if isRemembered { remember(request.requestID, change) }
-        run.record([.workflowExecutionSignaledEventAttributes(request.attributes)], links: request.links, &change)
+        run.record(.workflowExecutionSignaledEventAttributes(request.attributes), links: request.links, &change)
         return .done
     }
 
@@ -117,11 +117,25 @@ package struct SignalPart: RunPart {
 
 extension Temporal.SignalWorkflowExecutionRequest {
     var attributes: Temporal.WorkflowExecutionSignaledEventAttributes {
-        Temporal.WorkflowExecutionSignaledEventAttributes(
-            signalName: signalName, input: input, identity: identity, header: header, requestID: requestID)
+        .init(signalName: signalName, input: input, identity: identity, header: header, requestID: requestID)
     }
 }
 
 extension ExecutionState {
     var ownSignalCount: Int { signalRequestIDs.count - Int(inheritedSignalCount) }
+}
+
+extension ExecutionCommand.Signal: AnyLevelCommand {
+    var runTarget: Target { Target(request.workflowExecution) }
+    var expectedTasks: ExpectedTasks { .workflowTask(of: request.workflowExecution) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let found = try engine.find(request.workflowExecution)
+        if found.signals.knows(request.requestID, engine.rules), !found.isRunning { return .done }
+        let run = try engine.running(request.workflowExecution)
+        try engine.requireSpace(change)
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            try run.signals.receive(request, &change)
+        }
+    }
 }

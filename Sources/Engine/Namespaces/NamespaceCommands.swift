@@ -1,19 +1,13 @@
-import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.RegisterNamespace: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
-
+extension ExecutionCommand.RegisterNamespace: RulesLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.namespaces.register(record)
         return .done
     }
 }
 
-extension ExecutionCommand.UpdateNamespace: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
+extension ExecutionCommand.UpdateNamespace: RulesLevelCommand, RunlessCommand {
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -22,18 +16,13 @@ extension ExecutionCommand.UpdateNamespace: EngineCommand {
     }
 }
 
-extension ExecutionCommand.SearchAttributes: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { .none }
-
+extension ExecutionCommand.SearchAttributes: AnyLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.applyToComponent(.searchAttributes(self), change)
     }
 }
 
-extension ExecutionCommand.DeleteNamespace: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { .none }
+extension ExecutionCommand.DeleteNamespace: AnyLevelCommand, RunlessCommand {
     var isStoredAtOnce: Bool { true }
     var freesSpace: Bool { true }
 

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -18,12 +17,12 @@ package struct CallbackPart: RunPart {
     /// The URLs, headers and links of all completion callbacks of one workflow.
     static let callbackByteCountMax = 2 << 20
 
-    var callbackByteCount: Int { run.state.callbacks.reduce(0) { $0 + Int($1.byteCount) } }
+    var callbackByteCount: Int { all.reduce(0) { $0 + Int($1.byteCount) } }
 
     func requireRoom(for added: [Temporal.Callback]) throws(ExecutionRejection) {
         let callbacks = added + run.updates.unacceptedCallbacks
         guard
-            run.state.callbacks.count + callbacks.count > Self.callbackCountMax
+            all.count + callbacks.count > Self.callbackCountMax
                 || callbackByteCount + callbacks.byteCount > Self.callbackByteCountMax
         else { return }
         throw .precondition(
@@ -47,11 +46,11 @@ package struct CallbackPart: RunPart {
     }
 
     /// Hides the callbacks while `close` ends the run, because the new run of a reset has them.
-    func withoutTriggering(_ close: () -> ExecutionResult) -> ExecutionResult {
+    func withoutTriggering(_ close: () -> Void) {
         let callbacks = all
         run.state.callbacks = []
         defer { run.state.callbacks = callbacks }
-        return close()
+        close()
     }
 
     func pass(toReset next: inout ExecutionState) {
@@ -71,29 +70,24 @@ package struct CallbackPart: RunPart {
         if let successor = run.successor, successor.initiator != .cronSchedule || !change.rules.callsBackBeforeCron {
             return
         }
-        for index in run.state.callbacks.indices where run.state.callbacks[index].state == .standby {
-            trigger(at: index, outcome: nil, change)
-        }
+        for index in all.indices where all[index].state == .standby { trigger(at: index, outcome: nil, change) }
     }
 
     /// - Parameter outcome: nil for the end of this run.
     func trigger(at index: Int, outcome: NexusOutcome?, _ change: borrowing Change) {
         run.state.callbacks[index].state = .scheduled
         run.state.callbacks[index].attempts.dueMilliseconds = change.now
-        guard run.state.callbacks[index].callback.isOfCluster else { return }
-        guard let caller = run.state.callbacks[index].caller else {
+        guard all[index].callback.isOfCluster else { return }
+        guard let caller = all[index].caller else {
             return run.state.callbacks[index].end(problem: "the callback has no token of this cluster", at: change.now)
         }
-        run.outbox.send(
-            OutgoingMessage(
-                content: .completion(OperationCompletion(callbackPlace: Int32(index), caller: caller, outcome: outcome))
-            ))
+        run.outbox.send(.completion(.init(callbackPlace: Int32(index), caller: caller, outcome: outcome)))
     }
 
     /// Precondition: the callback is triggered.
     package func outcome(for callback: PendingCallback) -> NexusOutcome {
         guard callback.updateID.isEmpty else { return updateOutcome(for: callback) }
-        var outcome = NexusOutcome(end: run.history.event(run.history.count)?.attributes)
+        var outcome = NexusOutcome(end: run.history.last)
         let reference: Temporal.Link.WorkflowEvent.Reference =
             run.state.attachedRequests.contains { $0.requestID.isExactly(callback.requestID) }
             ? .requestIDRef(.init(requestID: callback.requestID, eventType: .workflowExecutionOptionsUpdated))
@@ -104,7 +98,7 @@ package struct CallbackPart: RunPart {
             ? .init(
                 variant: .activity(
                     .init(namespace: run.namespaceName, activityID: run.request.workflowID, runID: run.state.runID)))
-            : run.link(reference)
+            : run.execution.link(reference, in: run.namespaceName)
         (outcome.links, outcome.startedMilliseconds) = ([origin.encoded()], run.state.startedMilliseconds)
         return outcome
     }
@@ -160,10 +154,6 @@ extension [Temporal.Callback] {
 extension Validation {
     /// The names and values in the header of a completion callback.
     static let callbackHeaderByteCountMax = 16 << 10
-
-    static func callbacks(of start: Temporal.StartWorkflowExecutionRequest) -> String? {
-        callbacks(start.completionCallbacks, start.onConflictOptions)
-    }
 
     static func callbacks(_ asked: [Temporal.Callback], _ options: Temporal.OnConflictOptions?) -> String? {
         if let options, options.attachCompletionCallbacks, !options.attachRequestID {

@@ -14,7 +14,7 @@ extension OperationPart {
         let keeps = change.rules.cancelsOperationsAfterEnd && run.kind == .workflow && run.state.resetRun == 0
         run.state.operations.removeAll { !keeps || !$0.owesCancellation }
         // The timeouts would shorten the attempts, and nobody waits for the result any more.
-        for index in run.state.operations.indices {
+        for index in open.indices {
             run.state.operations[index].scheduled.scheduleToCloseTimeout = nil
             run.state.operations[index].scheduled.scheduleToStartTimeout = nil
             run.state.operations[index].scheduled.startToCloseTimeout = nil
@@ -29,7 +29,7 @@ extension OperationPart {
     /// A deadline keeps the state store from deleting it.
     var backgroundDeadline: Int64? {
         open.isEmpty || run.isRunning
-            ? nil : run.state.operations.map { min($0.deadlineMilliseconds, expiry(of: $0)) }.min()
+            ? nil : open.map { min($0.deadlineMilliseconds, expiry(of: $0)) }.min()
     }
 
     private func expiry(of operation: PendingOperation) -> Int64 {
@@ -39,8 +39,8 @@ extension OperationPart {
 
     func advanceBackground(to now: Int64) {
         guard !run.isRunning else { return }
-        run.state.operations = run.state.operations.filter { $0.owesCancellation && now < expiry(of: $0) }
-        for index in run.state.operations.indices where run.state.operations[index].deadlineMilliseconds <= now {
+        run.state.operations = open.filter { $0.owesCancellation && now < expiry(of: $0) }
+        for index in open.indices where open[index].deadlineMilliseconds <= now {
             _ = run.state.operations[index].advance(to: now)
         }
     }

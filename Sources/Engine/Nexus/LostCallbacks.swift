@@ -33,11 +33,10 @@ extension ExecutionState {
 
 extension CallbackPart {
     /// The run of a reset calls them with its own result, so the verdict must not advise to send that of this run.
-    func dismissInherited() -> ExecutionResult {
-        for (index, callback) in run.state.callbacks.enumerated() where callback.isLost && callback.updateID.isEmpty {
+    func dismissInherited() {
+        for (index, callback) in all.enumerated() where callback.isLost && callback.updateID.isEmpty {
             run.state.callbacks[index].isDismissed = true
         }
-        return .done
     }
 }
 

@@ -1,28 +1,20 @@
-import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.PutEndpoint: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
-
+extension ExecutionCommand.PutEndpoint: RulesLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.endpoints.apply(self, engine.namespaces, at: change.now)
         return .done
     }
 }
 
-extension ExecutionCommand.DeleteEndpoint: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { .none }
-
+extension ExecutionCommand.DeleteEndpoint: AnyLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.endpoints.apply(self)
         return .done
     }
 }
 
-extension ExecutionCommand.EndNexusAttempt: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.EndNexusAttempt: AnyLevelCommand {
     var runTarget: Target { .own(run) }
     var expectedTasks: ExpectedTasks { .nextWorkflowTask(of: run) }
 
@@ -48,8 +40,7 @@ extension ExecutionCommand.EndNexusAttempt: EngineCommand {
     }
 }
 
-extension ExecutionCommand.CompleteOperation: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.CompleteOperation: AnyLevelCommand {
     var runTarget: Target { OperationReference(uncheckedToken: token).map { .caller($0.name) } ?? .none }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
@@ -74,7 +73,7 @@ extension NexusOutcome {
     }
 
     /// What the last event of a workflow means for those that wait for it.
-    init(end: Temporal.HistoryEvent.Attributes?) {
+    init(end: EventAttributes?) {
         func failure(_ message: String, _ info: Temporal.Failure.FailureInfo) -> [UInt8] {
             Temporal.Failure(message: message, failureInfo: info).encoded()
         }

@@ -35,11 +35,7 @@ extension PendingOperation {
     /// Of the start, or after that of the cancellation.
     package var currentAttempts: NexusAttempts? { isStarted ? cancellation?.attempts : attempts }
 
-    package var dueAttempt: DueAttempt? {
-        guard let attempts = currentAttempts, attempts.dueMilliseconds > 0, !attempts.isBackingOff else { return nil }
-        return DueAttempt(
-            number: attempts.endedCount + 1, isCancellation: isStarted, milliseconds: attempts.dueMilliseconds)
-    }
+    package var dueAttempt: DueAttempt? { currentAttempts?.due(isCancellation: isStarted) }
 
     /// The first timeout that applies. Schedule-to-close wins over one of the same time.
     package var timeout: (milliseconds: Int64, type: Temporal.TimeoutType)? {
@@ -130,6 +126,11 @@ extension NexusAttempts {
     private static let backoffMillisecondsMin: Int64 = 1_000
     /// The wait between two attempts of a Nexus request.
     private static let backoffMillisecondsMax: Int64 = 3_600_000
+
+    func due(isCancellation: Bool) -> DueAttempt? {
+        guard dueMilliseconds > 0, !isBackingOff else { return nil }
+        return DueAttempt(number: endedCount + 1, isCancellation: isCancellation, milliseconds: dueMilliseconds)
+    }
 
     mutating func backOff(after outcome: NexusOutcome, at now: Int64) {
         let doubled = Self.backoffMillisecondsMin << Int64(min(endedCount, 20))

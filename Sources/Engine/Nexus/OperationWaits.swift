@@ -4,7 +4,7 @@ import RaftoralTemporalMessages
 extension OperationPart {
     /// The run waits for the first operation that fails; else for the one that has waited longest for a handler; else for any.
     var wait: Wait? {
-        let waits = run.state.operations.map { $0.wait(in: run.state.listedColumns.queue) }
+        let waits = open.map { $0.wait(in: run.state.listedColumns.queue) }
         return waits.first { $0.kind == .operationFails }
             ?? waits.filter { $0.kind == .queuedOperation }.min { $0.sinceMilliseconds < $1.sinceMilliseconds }
             ?? waits.first

@@ -41,23 +41,23 @@ package struct OperationPart: RunPart {
 
     /// The first command about Nexus that cannot be carried out.
     func problem(inOperationsOf commands: [Temporal.Command], _ change: borrowing Change) -> CommandProblem? {
-        var openCount = run.state.operations.count
+        var openCount = open.count
         for command in commands {
             switch command.attributes {
             case .scheduleNexusOperationCommandAttributes(let asked):
                 let isSystem = asked.endpoint == SystemEndpoint.name
                 let invalid = Validation.operation(asked, needsNames: !change.rules.takesUnnamedOperations)
                 if let reason = invalid ?? (isSystem ? SystemEndpoint.problem(in: asked) : nil) {
-                    return CommandProblem(cause: .badScheduleNexusOperationAttributes, reason: reason)
+                    return CommandProblem(.badScheduleNexusOperationAttributes, reason)
                 }
                 guard isSystem || change.endpoints?[name: asked.endpoint] != nil else {
                     return CommandProblem(
-                        cause: .badScheduleNexusOperationAttributes, reason: "endpoint \"\(asked.endpoint)\" not found")
+                        .badScheduleNexusOperationAttributes, "endpoint \"\(asked.endpoint)\" not found")
                 }
                 guard openCount < Self.openOperationCountMax else {
                     return CommandProblem(
-                        cause: .pendingNexusOperationsLimitExceeded,
-                        reason: "\(openCount) Nexus operations are open; at most \(Self.openOperationCountMax) may be")
+                        .pendingNexusOperationsLimitExceeded,
+                        "\(openCount) Nexus operations are open; at most \(Self.openOperationCountMax) may be")
                 }
                 openCount += 1
             case .requestCancelNexusOperationCommandAttributes(let cancel):
@@ -66,11 +66,11 @@ package struct OperationPart: RunPart {
                 let isKnown =
                     operationIndex(ofEvent: eventID) != nil
                     || run.state.bufferedEvents.contains { $0.attributes?.answeredOperation == eventID }
-                    || openCount > run.state.operations.count && eventID > run.history.count
+                    || openCount > open.count && eventID > run.history.count
                 guard isKnown else {
                     return CommandProblem(
-                        cause: .badRequestCancelNexusOperationAttributes,
-                        reason: "the workflow has no open Nexus operation with event \(eventID)")
+                        .badRequestCancelNexusOperationAttributes,
+                        "the workflow has no open Nexus operation with event \(eventID)")
                 }
             default: continue
             }
@@ -82,9 +82,7 @@ package struct OperationPart: RunPart {
         _ asked: Temporal.ScheduleNexusOperationCommandAttributes, _ completedID: Int64, _ metadata: [UInt8],
         links: [[UInt8]] = [], _ change: borrowing Change
     ) {
-        let runTimeout = shorter(
-            run.request.workflowRunTimeout.milliseconds, run.request.workflowExecutionTimeout.milliseconds)
-        let whole = shorter(asked.scheduleToCloseTimeout.milliseconds, runTimeout)
+        let whole = shorter(asked.scheduleToCloseTimeout.milliseconds, run.request.runTimeoutMilliseconds)
         func part(_ span: Temporal.Duration?) -> Temporal.Duration? {
             span.map { Temporal.Duration(milliseconds: $0.milliseconds == 0 ? 0 : shorter($0.milliseconds, whole)) }
         }
@@ -106,8 +104,8 @@ package struct OperationPart: RunPart {
         _ scheduledEventID: Int64, _ completedID: Int64, _ metadata: [UInt8], _ change: borrowing Change
     ) {
         let eventID = run.append(
-            .nexusOperationCancelRequestedEventAttributes(
-                .init(scheduledEventID: scheduledEventID, workflowTaskCompletedEventID: completedID)), change,
+            .nexusOperationCancelRequested(
+                scheduledEventID: scheduledEventID, workflowTaskCompletedEventID: completedID), change,
             userMetadata: metadata)
         guard let index = operationIndex(ofEvent: scheduledEventID) else { return }
         run.state.operations[index].requestCancel(eventID: eventID, completedID: completedID, at: change.now)
@@ -116,13 +114,13 @@ package struct OperationPart: RunPart {
     // MARK: - Progress
 
     func operationIndex(ofEvent scheduledEventID: Int64) -> Int? {
-        run.state.operations.firstIndex { $0.scheduledEventID == scheduledEventID }
+        open.firstIndex { $0.scheduledEventID == scheduledEventID }
     }
 
     /// Among equal deadlines, the operation that was scheduled first wins.
     var firstOperationDeadline: (milliseconds: Int64, index: Int)? {
         var first: (milliseconds: Int64, index: Int)?
-        for (index, operation) in run.state.operations.enumerated() {
+        for (index, operation) in open.enumerated() {
             let due = operation.deadlineMilliseconds
             if due < first?.milliseconds ?? .max { first = (due, index) }
         }
@@ -133,7 +131,7 @@ package struct OperationPart: RunPart {
     func step(
         at index: Int, _ change: inout Change, _ transition: (inout PendingOperation, Int64) -> [OperationStep]
     ) {
-        var operation = run.state.operations[index]
+        var operation = open[index]
         let steps = transition(&operation, change.now)
         run.state.operations[index] = operation
         if case .ended? = steps.last { run.state.operations.remove(at: index) }
@@ -161,13 +159,13 @@ package struct OperationPart: RunPart {
     // MARK: - For the leader
 
     package func reference(to operation: PendingOperation) -> OperationReference {
+        var reference = OperationReference(namespace: run.state.namespace, requestID: operation.scheduled.requestID)
         if run.kind == .operation {
-            return OperationReference(
-                namespace: run.state.namespace, run: run.id.index, requestID: operation.scheduled.requestID)
+            reference.run = run.id.index
+        } else {
+            reference.workflowID = run.request.workflowID
         }
-        return OperationReference(
-            namespace: run.state.namespace, workflowID: run.request.workflowID, requestID: operation.scheduled.requestID
-        )
+        return reference
     }
 
     /// The link by which the handler's history names its caller.
@@ -177,15 +175,16 @@ package struct OperationPart: RunPart {
                 variant: .nexusOperation(
                     .init(namespace: run.namespaceName, operationID: run.request.workflowID, runID: run.state.runID)))
         }
-        return run.link(.eventRef(.init(eventID: operation.scheduledEventID, eventType: .nexusOperationScheduled)))
+        return run.execution.link(
+            .eventRef(.init(eventID: operation.scheduledEventID, eventType: .nexusOperationScheduled)),
+            in: run.namespaceName)
     }
 
     /// Precondition: the operation has not started.
     package func input(of operation: PendingOperation) -> [UInt8] {
         var input = operation.scheduled.input
         if input.isEmpty,
-            case .nexusOperationScheduledEventAttributes(let event)? = run.history.event(operation.scheduledEventID)?
-                .attributes
+            case .nexusOperationScheduledEventAttributes(let event)? = run.history[operation.scheduledEventID]
         {
             input = event.input
         }

@@ -8,7 +8,7 @@ import RaftoralTemporalMessages
 
 extension OperationPart {
     fileprivate func openOperation() throws(ExecutionRejection) -> PendingOperation {
-        guard let operation = run.state.operations.first else {
+        guard let operation = open.first else {
             throw .precondition("operation already completed: '\(run.request.workflowID)' is \(run.state.status)")
         }
         return operation
@@ -51,14 +51,13 @@ extension OperationPart {
         run.standaloneOperation.ended = [operation]
         run.close(
             status,
-            status == .completed
-                ? .nexusOperationCompletedEventAttributes(.init(result: content))
-                : .nexusOperationFailedEventAttributes(.init(failure: content)), change)
+            status == .completed ? .nexusOperationCompleted(result: content) : .nexusOperationFailed(failure: content),
+            change)
     }
 
     /// The outcome of a standalone operation is nil until it has ended.
     package var standaloneOutcome: Temporal.PollNexusOperationExecutionResponse.Outcome? {
-        switch run.isRunning ? nil : run.history.event(run.history.count)?.attributes {
+        switch run.isRunning ? nil : run.history.last {
         case .nexusOperationCompletedEventAttributes(let end): .result(end.result)
         case .nexusOperationFailedEventAttributes(let end): .failure(end.failure)
         default: nil
@@ -113,8 +112,7 @@ extension Execution {
     }
 }
 
-extension ExecutionCommand.StartStandaloneOperation: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.StartStandaloneOperation: RulesLevelCommand {
     var runTarget: Target { .standalone(.operation, id: request.operationID, runID: "") }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -137,7 +135,7 @@ extension ExecutionCommand.StartStandaloneOperation: EngineCommand {
                 requestID: request.requestID, searchAttributes: attributes),
             status: .running, startedMilliseconds: change.now,
             executionMilliseconds: change.now)
-        state.standalone = .operation(StandaloneOperation(identity: request.identity))
+        state.standalone = .operation(.init(identity: request.identity))
         if engine.rules.repeatsOperationNames {
             (state.request.taskQueue, state.root) = (.init(name: request.endpoint), .init(workflowID: request.service))
         }
@@ -148,14 +146,13 @@ extension ExecutionCommand.StartStandaloneOperation: EngineCommand {
     }
 }
 
-extension ExecutionCommand.CancelStandaloneOperation: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.CancelStandaloneOperation: RulesLevelCommand {
     var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(.operation, id: request.operationID, runID: request.runID)
         let earlier = run.standaloneOperation.cancelRequestID
-        if !earlier.isEmpty, earlier.isExactly(request.requestID) { return .done }
+        if request.requestID.repeats(earlier) { return .done }
         guard try run.operations.openOperation().cancellation == nil else {
             throw .precondition("cancellation already requested with request ID \(earlier)")
         }
@@ -168,15 +165,13 @@ extension ExecutionCommand.CancelStandaloneOperation: EngineCommand {
     }
 }
 
-extension ExecutionCommand.TerminateStandaloneOperation: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.TerminateStandaloneOperation: RulesLevelCommand {
     var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
     var freesSpace: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         let run = try engine.find(.operation, id: request.operationID, runID: request.runID)
-        let earlier = run.standaloneOperation.terminateRequestID
-        if !earlier.isEmpty, earlier.isExactly(request.requestID) { return .done }
+        if request.requestID.repeats(run.standaloneOperation.terminateRequestID) { return .done }
         _ = try run.operations.openOperation()
         return engine.update(run, &change) { run, change in
             run.standaloneOperation.terminateRequestID = request.requestID
@@ -186,8 +181,7 @@ extension ExecutionCommand.TerminateStandaloneOperation: EngineCommand {
     }
 }
 
-extension ExecutionCommand.DeleteStandaloneOperation: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.DeleteStandaloneOperation: RulesLevelCommand {
     var runTarget: Target { .standalone(.operation, id: request.operationID, runID: request.runID) }
     var isStoredAtOnce: Bool { true }
     var freesSpace: Bool { true }
@@ -207,7 +201,7 @@ extension ExecutionState {
     /// The values of two columns of lists. For a standalone operation they hold the endpoint and the service.
     package var listedColumns: (queue: String, root: Temporal.WorkflowExecution?) {
         guard case .operation(let own) = standalone, let names = (operations.first ?? own.ended.first)?.scheduled else {
-            return (request.taskQueue?.name ?? "", root)
+            return (request.taskQueue.name, root)
         }
         return (names.endpoint, .init(workflowID: names.service))
     }

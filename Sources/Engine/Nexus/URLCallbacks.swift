@@ -11,13 +11,13 @@ extension CallbackPart {
     private static let callbackWaitMillisecondsMax: Int64 = 3_600_000
 
     /// The indexes of the callbacks to URLs that have an attempt to come. Deleting a run ends those that have had one.
-    package var openIndexes: [Int] { run.state.callbacks.isEmpty ? [] : run.state.openCallbacks }
+    package var openIndexes: [Int] { all.isEmpty ? [] : run.state.openCallbacks }
 
     /// Each open callback has a deadline, which keeps the state store from deleting the run.
     var backgroundDeadline: Int64? { all.isEmpty ? nil : openIndexes.map(dueTime(at:)).min() }
 
     private func dueTime(at index: Int) -> Int64 {
-        let attempts = run.state.callbacks[index].attempts
+        let attempts = all[index].attempts
         return attempts.dueMilliseconds + (attempts.isBackingOff ? 0 : Self.callbackWaitMillisecondsMax)
     }
 
@@ -30,7 +30,7 @@ extension CallbackPart {
     }
 
     fileprivate func take(_ outcome: NexusOutcome, ofCallbackAt index: Int, at now: Int64) {
-        var attempts = run.state.callbacks[index].attempts
+        var attempts = all[index].attempts
         attempts.backOff(after: outcome, at: now)
         let isKept =
             run.isRunning || run.state.closedMilliseconds >= run.namespace?.expiry(at: attempts.dueMilliseconds) ?? .max
@@ -61,18 +61,12 @@ extension ExecutionMachine {
         guard let run = lookUp(.index(end.run)), run.callbacks.openIndexes.contains(index),
             end.outcome.kind == .completed || run.state.callbacks[index].dueAttempt?.number == end.attempt
         else { return }
-        update(run, &change) { run, change in
-            run.callbacks.take(end.outcome.bounded, ofCallbackAt: index, at: change.now)
-        }
+        update(run, &change) { $0.callbacks.take(end.outcome.bounded, ofCallbackAt: index, at: $1.now) }
     }
 }
 
 extension PendingCallback {
-    package var dueAttempt: DueAttempt? {
-        guard attempts.dueMilliseconds > 0, !attempts.isBackingOff else { return nil }
-        return DueAttempt(
-            number: attempts.endedCount + 1, isCancellation: false, milliseconds: attempts.dueMilliseconds)
-    }
+    package var dueAttempt: DueAttempt? { attempts.due(isCancellation: false) }
 
     /// The URL up to its path. Rows of the state store have it, so it must not depend on how a release parses URLs.
     package var origin: String {

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -8,15 +7,13 @@ extension CallbackPart {
     func registerCallbacks(of request: Temporal.Request, _ change: borrowing Change) {
         // After a reset the run has them before it accepts the update again.
         guard !request.completionCallbacks.isEmpty, !hasCallbacks(of: request) else { return }
-        let first = run.state.callbacks.count
+        let first = all.count
         register(request.completionCallbacks, requestID: request.requestID, isAttached: false, change)
-        for index in first..<run.state.callbacks.count {
-            run.state.callbacks[index].updateID = request.meta?.updateID ?? ""
-        }
+        for index in first..<all.count { run.state.callbacks[index].updateID = request.meta?.updateID ?? "" }
     }
 
     func hasCallbacks(of request: Temporal.Request) -> Bool {
-        run.state.callbacks.contains {
+        all.contains {
             $0.requestID.isExactly(request.requestID) && $0.updateID.isExactly(request.meta?.updateID ?? "")
         }
     }
@@ -25,7 +22,7 @@ extension CallbackPart {
 
     /// - Parameter update: nil for all updates, because the run ends.
     func trigger(of update: WorkflowUpdate?, _ change: borrowing Change) {
-        for (index, callback) in run.state.callbacks.enumerated() where callback.state == .standby {
+        for (index, callback) in all.enumerated() where callback.state == .standby {
             guard !callback.updateID.isEmpty, update?.updateID.isExactly(callback.updateID) ?? true else { continue }
             run.state.callbacks[index].outcomeEventID = update?.completedEventID ?? 0
             trigger(at: index, outcome: nil, change)
@@ -34,16 +31,14 @@ extension CallbackPart {
 
     /// These events have the outcomes that callbacks have yet to deliver, or may have to deliver again.
     var neededEventIDs: [Int64] {
-        run.state.callbacks.filter { $0.outcomeEventID > 0 && ($0.attempts.dueMilliseconds > 0 || $0.isGivenUp) }.map(
+        all.filter { $0.outcomeEventID > 0 && ($0.attempts.dueMilliseconds > 0 || $0.isGivenUp) }.map(
             \.outcomeEventID)
     }
 
     func updateOutcome(for callback: PendingCallback) -> NexusOutcome {
         var value = Temporal.Outcome.Value.failure(Temporal.Failure.ofAbandonedUpdate.encoded())
         if callback.outcomeEventID > 0,
-            case .workflowExecutionUpdateCompletedEventAttributes(let end)? = run.history.event(
-                callback.outcomeEventID)?
-                .attributes
+            case .workflowExecutionUpdateCompletedEventAttributes(let end)? = run.history[callback.outcomeEventID]
         {
             value = (try? Temporal.Outcome(decoding: end.outcome))?.value ?? .success([])
         }
@@ -53,8 +48,9 @@ extension CallbackPart {
                 NexusOutcome(kind: .completed, content: NexusOutcome.firstPayload(of: payloads))
             case .failure(let failure): NexusOutcome(kind: .failed, content: failure)
             }
-        let accepted = run.link(
-            .requestIDRef(.init(requestID: callback.requestID, eventType: .workflowExecutionUpdateAccepted)))
+        let accepted = run.execution.link(
+            .requestIDRef(.init(requestID: callback.requestID, eventType: .workflowExecutionUpdateAccepted)),
+            in: run.namespaceName)
         (outcome.token, outcome.links) = (callback.operationToken, [accepted.encoded()])
         outcome.startedMilliseconds = callback.registeredMilliseconds
         return outcome

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -22,7 +21,7 @@ package struct PausePart: RunPart {
         _ request: Temporal.PauseWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         try requireWorker()
-        if run.state.pauses.contains(where: { Self.repeats(request.requestID, $0.requestID) }) { return .done }
+        if run.state.pauses.contains(where: { request.requestID.repeats($0.requestID) }) { return .done }
         guard !run.isPaused else { throw .precondition("workflow is already paused.") }
         if run.state.pauses.count == Self.rememberedPauseCountMax { run.state.pauses.removeFirst() }
         run.state.pauses.append(
@@ -36,7 +35,7 @@ package struct PausePart: RunPart {
         // While a worker has the task, the event is buffered. So that task cannot end the run, or continue it as new.
         let event = Temporal.WorkflowExecutionPausedEventAttributes(
             identity: request.identity, reason: request.reason, requestID: request.requestID)
-        run.record([.workflowExecutionPausedEventAttributes(event)], needsWorker: false, &change)
+        run.record(.workflowExecutionPausedEventAttributes(event), needsWorker: false, &change)
         return .done
     }
 
@@ -44,13 +43,13 @@ package struct PausePart: RunPart {
         _ request: Temporal.UnpauseWorkflowExecutionRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
         try requireWorker()
-        if run.state.pauses.contains(where: { Self.repeats(request.requestID, $0.unpauseRequestID) }) { return .done }
+        if run.state.pauses.contains(where: { request.requestID.repeats($0.unpauseRequestID) }) { return .done }
         guard let pause = current else { throw .precondition("workflow is not paused.") }
         run.state.pauses[run.state.pauses.count - 1] = WorkflowPause(
             requestID: pause.requestID, isOver: true, unpauseRequestID: request.requestID)
         let event = Temporal.WorkflowExecutionUnpausedEventAttributes(
             identity: request.identity, reason: request.reason, requestID: request.requestID)
-        run.record([.workflowExecutionUnpausedEventAttributes(event)], &change)
+        run.record(.workflowExecutionUnpausedEventAttributes(event), &change)
         run.activities.release(&change)
         return .done
     }
@@ -61,23 +60,34 @@ package struct PausePart: RunPart {
             "workflow '\(run.state.request.workflowID)' is a Swift workflow, and only workflows of workers can be paused: "
                 + "let its code wait for a signal instead")
     }
-
-    private static func repeats(_ requestID: String, _ earlier: String) -> Bool {
-        !requestID.isEmpty && requestID.isExactly(earlier)
-    }
 }
 
-extension Temporal.PauseWorkflowExecutionRequest {
-    package var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
-}
-
-extension Temporal.UnpauseWorkflowExecutionRequest {
-    package var run: Temporal.WorkflowExecution { Temporal.WorkflowExecution(workflowID: workflowID, runID: runID) }
-}
+extension Temporal.PauseWorkflowExecutionRequest: RunNaming {}
+extension Temporal.UnpauseWorkflowExecutionRequest: RunNaming {}
 
 extension Execution {
     package var isPaused: Bool { state.pauses.last?.isOver == false && isRunning }
 
     /// The status that Temporal's API shows.
     package var shownStatus: Temporal.WorkflowExecutionStatus { isPaused ? .paused : state.status }
+}
+
+extension ExecutionCommand.Pause: RulesLevelCommand {
+    var runTarget: Target { Target(request.execution) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.update(engine.running(request.execution), &change) { run, change throws(ExecutionRejection) in
+            try run.pause.begin(request, &change)
+        }
+    }
+}
+
+extension ExecutionCommand.Unpause: RulesLevelCommand {
+    var runTarget: Target { Target(request.execution) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.update(engine.running(request.execution), &change) { run, change throws(ExecutionRejection) in
+            try run.pause.end(request, &change)
+        }
+    }
 }

@@ -51,7 +51,7 @@ package struct SlotPart: RunPart {
     /// A value of a search attribute that limits tell from others by its text. Of a longer one they keep the beginning and a hash.
     private static let keyByteCountMax = 100
 
-    private var type: String { run.state.request.workflowType?.name ?? "" }
+    private var type: String { run.state.request.workflowType.name }
     private var limit: QueueSettings? { run.namespace?.settings(.admission, type) }
 
     /// Names the limit for people. Nil unless the run waits for one.
@@ -79,7 +79,7 @@ package struct SlotPart: RunPart {
     private func wantedSlot(under limit: QueueSettings) -> Slot { wantedSlot(of: run.state.request, under: limit) }
 
     private func wantedSlot(of request: Temporal.StartWorkflowExecutionRequest, under limit: QueueSettings) -> Slot {
-        let type = request.workflowType?.name ?? ""
+        let type = request.workflowType.name
         let json = limit.keyLimit == nil ? nil : request.searchAttributes?.indexedFields[limit.attribute]?.data
         let texts = (json.flatMap(SearchAttributeValue.init)?.scalars ?? []).map { scalar in
             switch scalar {
@@ -126,8 +126,7 @@ package struct SlotPart: RunPart {
         }
         var attributes = run.state.request.searchAttributes ?? .init()
         attributes.indexedFields[Self.waitAttribute] = Temporal.Payload(
-            metadata: ["encoding": Array("json/plain".utf8), "type": Array("Keyword".utf8)],
-            data: Array("\"\(String(decoding: escaped, as: UTF8.self))\"".utf8))
+            json: Array("\"\(String(decoding: escaped, as: UTF8.self))\"".utf8), type: "Keyword")
         run.state.request.searchAttributes = attributes
         run.didChangeRequest()
     }
@@ -221,4 +220,14 @@ package struct SlotPart: RunPart {
 
 extension Execution {
     package var waitsForLimit: Bool { slot.phase == .waiting }
+}
+
+extension ExecutionCommand.Admit: AnyLevelCommand {
+    var runTarget: Target { .own(run) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        try engine.update(engine.task(run), &change) { run, change throws(ExecutionRejection) in
+            onlyCounts ? run.slot.countForLimit(engine.rules) : try run.slot.admit(&change)
+        }
+    }
 }

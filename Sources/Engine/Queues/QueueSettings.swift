@@ -75,36 +75,30 @@ extension Namespace {
     }
 }
 
-extension ExecutionMachine { var queueConfiguration: QueueConfiguration { QueueConfiguration(engine: self) } }
-
-/// Changes the settings of the queues in the namespace of the entry.
-struct QueueConfiguration {
-    let engine: ExecutionMachine
-
-    func apply(_ command: ExecutionCommand.ConfigureQueue, _ change: inout Change) throws(ExecutionRejection) {
-        let name = command.request.taskQueue
-        let old =
-            engine.scope.settings(command.kind, name) ?? QueueSettings(kind: command.kind, name: name, config: .init())
+extension ExecutionCommand.ConfigureQueue: RulesLevelCommand, RunlessCommand {
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let name = request.taskQueue
+        let old = engine.scope.settings(kind, name) ?? QueueSettings(kind: kind, name: name, config: .init())
         var new = old
-        new.apply(command, at: change.now)
+        new.apply(self, at: change.now)
         if new.kind == .admission, !old.isLimited || !new.attribute.isExactly(old.attribute) {
             (new.countingIndex, engine.namespaces.mayBeCounting) = (change.index, true)
         }
-        guard engine.rules.keepsLiftedLimits else { return try keep(new, &change) }
+        guard engine.rules.keepsLiftedLimits else { return try new.keep(in: engine, &change) }
         // The reasons of lifted limits never take the room of a setting, and never keep a limit from being lifted.
-        do throws(ExecutionRejection) { try keep(new, forItsReason: new.hasReason, &change) } catch {
+        do throws(ExecutionRejection) { return try new.keep(in: engine, forItsReason: new.hasReason, &change) } catch {
             guard case .precondition = error else { throw error }
             if new.hasEffect {
                 let isFull = engine.scope.record.queues.count >= QueueSettings.countMax
                 for namespace in isFull ? [engine.scope] : engine.namespaces.all {
-                    forgetLiftedLimits(of: namespace, &change)
+                    forgetLiftedLimits(of: namespace, in: engine, &change)
                 }
             }
-            try keep(new, &change)
+            return try new.keep(in: engine, &change)
         }
     }
 
-    private func forgetLiftedLimits(of namespace: Namespace, _ change: inout Change) {
+    private func forgetLiftedLimits(of namespace: Namespace, in engine: ExecutionMachine, _ change: inout Change) {
         for settings in namespace.record.queues where !settings.hasEffect {
             namespace.settingsByteCount -= settings.encoded().count
             engine.namespaces.changed.insert(namespace.number)
@@ -112,38 +106,41 @@ struct QueueConfiguration {
         }
         namespace.record.queues.removeAll { !$0.hasEffect }
     }
+}
 
-    func apply(_ end: ExecutionCommand.EndCount, _ change: inout Change) throws(ExecutionRejection) {
-        guard var settings = engine.scope.settings(.admission, end.type), settings.countingIndex == end.countingIndex
-        else {
-            throw .outdated
-        }
+extension ExecutionCommand.EndCount: AnyLevelCommand, RunlessCommand {
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard var settings = engine.scope.settings(.admission, type), settings.countingIndex == countingIndex
+        else { throw .outdated }
         settings.countingIndex = 0
-        try keep(settings, &change)
+        return try settings.keep(in: engine, &change)
     }
+}
 
-    private func keep(_ settings: QueueSettings, forItsReason: Bool = false, _ change: inout Change)
-        throws(ExecutionRejection)
+extension QueueSettings {
+    fileprivate func keep(in engine: ExecutionMachine, forItsReason: Bool = false, _ change: inout Change)
+        throws(ExecutionRejection) -> ExecutionResult
     {
         var queues = engine.scope.record.queues
-        let (place, isFound) = engine.scope.place(ofSettings: settings.kind, settings.name)
+        let (place, isFound) = engine.scope.place(ofSettings: kind, name)
         var addedByteCount = isFound ? -queues.remove(at: place).encoded().count : 0
-        if settings.hasEffect || forItsReason {
-            queues.insert(settings, at: place)
-            addedByteCount += settings.encoded().count
+        if hasEffect || forItsReason {
+            queues.insert(self, at: place)
+            addedByteCount += encoded().count
         }
-        guard settings.config.fairnessWeightOverrides.count <= QueueSettings.weightCountMax else {
+        guard config.fairnessWeightOverrides.count <= QueueSettings.weightCountMax else {
             throw .invalid("a task queue may have \(QueueSettings.weightCountMax) fairness weights: unset some")
         }
         let byteCount = engine.namespaces.all.reduce(addedByteCount) { $0 + $1.settingsByteCount }
         guard queues.count <= QueueSettings.countMax, byteCount <= QueueSettings.byteCountMax else {
             throw .precondition(
-                "'\(settings.name)' gets no settings: a namespace may have them for \(QueueSettings.countMax) queues and types, "
+                "'\(name)' gets no settings: a namespace may have them for \(QueueSettings.countMax) queues and types, "
                     + "and a cluster \(QueueSettings.byteCountMax) bytes of them. Remove some")
         }
         engine.scope.record.queues = queues
         engine.scope.settingsByteCount += addedByteCount
         engine.namespaces.changed.insert(engine.scope.number)
-        change.effects.append(.queueChanged(engine.scope.number, settings.kind, settings.name))
+        change.effects.append(.queueChanged(engine.scope.number, kind, name))
+        return .done
     }
 }

@@ -90,8 +90,7 @@ extension SlotPart {
     func attemptSlot(for activity: PendingActivity, _ rules: Rules) throws(ExecutionRejection) -> Slot? {
         guard rules.ordersAndLimitsTasks, let namespace = run.namespace else { return nil }
         let slot = Slot(
-            queue: activity.attributes.taskQueue?.name ?? "",
-            key: run.priority(activity.attributes.priority).fairnessKey.text)
+            queue: activity.attributes.taskQueue.name, key: run.priority(activity.attributes.priority).fairnessKey.text)
         guard let settings = namespace.settings(.activity, slot.queue), settings.isLimited else {
             return namespace.slotCounts.isFull ? nil : slot
         }

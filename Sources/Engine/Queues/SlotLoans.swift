@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -42,7 +41,7 @@ extension SlotPart {
     }
 
     private func send(_ step: LoanStep, to other: Temporal.WorkflowExecution) {
-        run.outbox.send(OutgoingMessage(content: .loan(SlotLoan(step: step, workflowID: other.workflowID))))
+        run.outbox.send(.loan(SlotLoan(step: step, workflowID: other.workflowID)))
     }
 
     /// The child that has borrowed the slot of this run is lost.

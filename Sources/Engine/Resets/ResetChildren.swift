@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -91,9 +90,7 @@ extension Resets {
             return OutgoingMessage(content: .adoption(.init(child: child, runID: runID)))
         }
         guard case .found(let last) = last else { return nil }
-        if let event = last.history.event(last.history.count)?.attributes,
-            let end = last.children.childEnd(event, child.initiatedEventID)
-        {
+        if let event = last.history.last, let end = last.children.childEnd(event, child.initiatedEventID) {
             run.children.didEnd(end, &change)
             return nil
         }
@@ -111,7 +108,7 @@ extension ResetPart {
     package func openChildren(before finishID: Int64) -> [Temporal.WorkflowExecution] {
         var (started, ended): ([(initiatedID: Int64, child: Temporal.WorkflowExecution?)], Set<Int64>) = ([], [])
         for id in 1...run.history.count {
-            let event = run.history.event(id)?.attributes
+            let event = run.history[id]
             if case .childWorkflowExecutionStartedEventAttributes(let child)? = event, child.initiatedEventID < finishID
             {
                 started.append((child.initiatedEventID, child.workflowExecution))

@@ -1,8 +1,7 @@
 import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.Reset: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.Reset: AnyLevelCommand {
     var runTarget: Target { .workflow(id: request.workflowExecution?.workflowID ?? "", runID: "") }
 
     func collectNeeds(
@@ -23,10 +22,7 @@ extension ExecutionCommand.Reset: EngineCommand {
     }
 }
 
-extension ExecutionCommand.ResetPiece: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { .none }
-
+extension ExecutionCommand.ResetPiece: AnyLevelCommand, RunlessCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.resetPieces.add(self, change)
         return .done

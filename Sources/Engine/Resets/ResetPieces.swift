@@ -88,7 +88,7 @@ extension ForgottenRun {
         let history = run.history
         var events: [UInt8] = []
         for id in 1..<history.count {
-            guard let event = history.event(id)?.attributes,
+            guard let event = history[id],
                 request.reapplies(event.eventType) || event.joinedStart != nil
             else { continue }
             events += history.slice(from: id, through: id)

@@ -7,7 +7,7 @@ struct ResetPoint {
     /// Nil: no worker had the task yet.
     let startedEventID: Int64?
     /// The event that has scheduled the task, if the history does not have it.
-    private(set) var unstoredEvent: Temporal.HistoryEvent.Attributes?
+    private(set) var unstoredEvent: EventAttributes?
 
     /// Nil: no task was pending just before this event.
     init?(before eventID: Int64, of run: Execution, _ rules: Rules) {

@@ -164,7 +164,7 @@ struct Resets {
         for run in chain {
             let isBase = run === chain[0]
             for id in (isBase ? finishID : 1)..<run.history.nextEventID {
-                guard let event = run.history.event(id)?.attributes else { continue }
+                guard let event = run.history[id] else { continue }
                 let isAnswer =
                     isBase
                     && (event.answeredMessage ?? event.endedChild ?? event.answeredOperation ?? finishID) < finishID
@@ -211,29 +211,26 @@ package struct ResetPart: RunPart {
             resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
         if change.rules.resetsKeepRequests { run.signals.passInheritedIDs(toReset: &restored) }
         for id in 1..<finishID { if let event = run.history.event(id) { restored.replay(event, now: change.now) } }
-        restored.resetPoints = run.state.resetPoints.filter {
+        restored.resetPoints = points.filter {
             $0.runID != run.state.runID || $0.firstWorkflowTaskCompletedID < finishID
         }
         return restored
     }
 
     /// The undelivered messages from before the reset point belong to the new run.
-    fileprivate func handOver(to restored: inout ExecutionState, _ change: borrowing Change) -> ExecutionResult {
+    fileprivate func handOver(to restored: inout ExecutionState, _ change: borrowing Change) {
         run.outbox.pass(toReset: &restored)
         run.operations.pass(toReset: restored)
         run.state.resetRun = change.index
         if change.rules.recordsDetails { run.state.resetRunID = restored.runID }
-        return .done
     }
 
     /// When the new run replaces this one, its parent continues to wait. Only the run that is reset spares its children.
-    fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) -> ExecutionResult
-    {
+    fileprivate func terminate(forResetOf base: Execution, _ reason: String, _ change: inout Change) {
         if run === base { run.children.abandonAll() }
-        let request = Temporal.TerminateWorkflowExecutionRequest(reason: reason, identity: ExecutionMachine.identity)
-        guard run.state.firstRunID == base.state.firstRunID else { return run.terminate(request, &change) }
-        defer { run.outbox.dropReportToParent() }
-        return run.callbacks.withoutTriggering { run.terminate(request, &change) }
+        guard run.state.firstRunID == base.state.firstRunID else { return run.terminate(because: reason, &change) }
+        run.callbacks.withoutTriggering { run.terminate(because: reason, &change) }
+        run.outbox.dropReportToParent()
     }
 
     fileprivate func failTask(at point: ResetPoint, of base: Execution, _ reason: String, _ change: borrowing Change) {
@@ -247,14 +244,14 @@ package struct ResetPart: RunPart {
         if let scheduled = point.unstoredEvent { run.append(scheduled, change) }
         if point.startedEventID == nil {
             failed.startedEventID = run.append(
-                .workflowTaskStartedEventAttributes(
-                    .init(scheduledEventID: point.scheduledEventID, identity: ExecutionMachine.identity)), change)
+                .workflowTaskStarted(scheduledEventID: point.scheduledEventID, identity: ExecutionMachine.identity),
+                change)
         }
         run.append(.workflowTaskFailedEventAttributes(failed), change)
     }
 
     /// Repeats the answer to a message, or the end of a child, from before the reset point. So the message is not sent again.
-    fileprivate func reapply(answer: Temporal.HistoryEvent.Attributes, _ change: borrowing Change) {
+    fileprivate func reapply(answer: EventAttributes, _ change: borrowing Change) {
         guard
             answer.answeredMessage.flatMap(run.outbox.remove) != nil
                 || answer.endedChild.flatMap(run.children.childIndex) != nil
@@ -264,9 +261,7 @@ package struct ResetPart: RunPart {
     }
 
     /// A repetition of a start that has joined the run must find the new one. Its callbacks are inherited already.
-    fileprivate func reapply(
-        joinedStart event: Temporal.HistoryEvent.Attributes, _ links: [[UInt8]], _ change: borrowing Change
-    ) {
+    fileprivate func reapply(joinedStart event: EventAttributes, _ links: [[UInt8]], _ change: borrowing Change) {
         guard let joined = event.joinedStart else { return }
         let eventID = run.append(event, change, links: links)
         // The starts that joined a whole chain may be more than one run may have.
@@ -277,7 +272,7 @@ package struct ResetPart: RunPart {
     }
 
     /// A signal, or an update, which is validated and carried out again.
-    fileprivate func reapply(input: Temporal.HistoryEvent.Attributes, _ links: [[UInt8]], _ change: borrowing Change) {
+    fileprivate func reapply(input: EventAttributes, _ links: [[UInt8]], _ change: borrowing Change) {
         let bytes: [UInt8]
         switch input {
         case .workflowExecutionSignaledEventAttributes(let signal):
@@ -298,24 +293,23 @@ package struct ResetPart: RunPart {
         run.state.buildPlace = 0
         let build = run.version.ofLastTask.isUnversioned ? request.build?.buildID ?? "" : run.version.ofLastTask.build
         guard !build.isEmpty, Validation.name(build, "BuildId") == nil else { return }
-        if let index = run.state.resetPoints.firstIndex(where: { $0.buildID == build }) {
+        if let index = points.firstIndex(where: { $0.buildID == build }) {
             run.state.buildPlace = Int32(index + 1)
             return
         }
-        if run.state.resetPoints.count == Self.resetPointCountMax { run.state.resetPoints.removeFirst() }
+        if points.count == Self.resetPointCountMax { run.state.resetPoints.removeFirst() }
         run.state.resetPoints.append(
             Temporal.ResetPointInfo(
-                runID: run.state.runID,
-                firstWorkflowTaskCompletedID: completedID, createTime: Temporal.Timestamp(milliseconds: change.now),
-                resettable: true, buildID: build))
-        run.state.buildPlace = Int32(run.state.resetPoints.count)
+                runID: run.state.runID, firstWorkflowTaskCompletedID: completedID,
+                createTime: .init(milliseconds: change.now), resettable: true, buildID: build))
+        run.state.buildPlace = Int32(points.count)
     }
 
     /// Reset points that a run keeps. The oldest is dropped first.
     private static var resetPointCountMax: Int { 20 }
 }
 
-extension Temporal.HistoryEvent.Attributes {
+extension EventAttributes {
     /// Nil unless the event records a start that has found its workflow running. Other such events change options.
     var joinedStart: Temporal.WorkflowExecutionOptionsUpdatedEventAttributes? {
         guard case .workflowExecutionOptionsUpdatedEventAttributes(let options) = self, options.priority == nil,

@@ -29,10 +29,7 @@ extension Execution {
         }
         self.callbacks.register(callbacks, requestID: requestID, isAttached: true, change)
         record(
-            [
-                .workflowExecutionOptionsUpdatedEventAttributes(
-                    .init(attachedRequestID: requestID, attachedCompletionCallbacks: callbacks))
-            ],
+            .workflowExecutionOptionsUpdated(attachedRequestID: requestID, attachedCompletionCallbacks: callbacks),
             links: options.attachLinks ? start.links.without(linksOf: callbacks, change.rules) : [], needsWorker: false,
             &change)
     }

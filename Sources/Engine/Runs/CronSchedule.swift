@@ -5,9 +5,10 @@ import RaftoralTemporalMessages
 /// When the runs of a workflow begin: `minute hour day-of-month month day-of-week`, `@daily` and the like, or `@every 90s`.
 /// Times are UTC, or those of the zone that `CRON_TZ=` names before the fields.
 public struct CronSchedule: Equatable, Sendable {
+    private struct Fields: Equatable { let minutes, hours, days, months, weekdays: Set<Int> }
     private enum Kind: Equatable {
         case every(milliseconds: Int64)
-        case fields(minutes: Set<Int>, hours: Set<Int>, days: Set<Int>, months: Set<Int>, weekdays: Set<Int>)
+        case fields(Fields)
     }
     private let kind: Kind
     /// Nil: UTC.
@@ -37,7 +38,8 @@ public struct CronSchedule: Equatable, Sendable {
             guard let ranges = try? field.parse(String(text)) else { return nil }
             values.append(ranges.values)
         }
-        kind = .fields(minutes: values[0], hours: values[1], days: values[2], months: values[3], weekdays: values[4])
+        kind = .fields(
+            Fields(minutes: values[0], hours: values[1], days: values[2], months: values[3], weekdays: values[4]))
         isAnyDay = Self.isUnrestricted(fields[2])
         isAnyWeekday = Self.isUnrestricted(fields[4])
         guard next(after: 0) != nil else { return nil }
@@ -69,26 +71,22 @@ public struct CronSchedule: Equatable, Sendable {
     }
 
     package func next(after milliseconds: Int64, from start: Int64?, _ rules: Rules) -> Int64? {
-        guard let zone, case .fields(_, let hours, _, _, _) = kind else {
-            return nextInUTC(after: milliseconds, from: start)
-        }
-        let isOnce = rules.takesLocalTimesOnce && hours.count < 24
-        let seconds = zone.firstTime(from: milliseconds / 1_000 + 1, isOnce: isOnce) { local in
-            nextInUTC(after: local * 1_000 - 1, from: nil).map { $0 / 1_000 }
-        }
-        return seconds.map { $0 * 1_000 }
-    }
-
-    private func nextInUTC(after milliseconds: Int64, from start: Int64?) -> Int64? {
-        let fields: (minutes: Set<Int>, hours: Set<Int>, days: Set<Int>, months: Set<Int>, weekdays: Set<Int>)
         switch kind {
         case .every(let interval):
             let start = start ?? milliseconds
             if milliseconds < start { return start }
             return start + ((milliseconds - start) / interval + 1) * interval
-        case .fields(let minutes, let hours, let days, let months, let weekdays):
-            fields = (minutes, hours, days, months, weekdays)
+        case .fields(let fields):
+            guard let zone else { return nextInUTC(after: milliseconds, fields) }
+            let isOnce = rules.takesLocalTimesOnce && fields.hours.count < 24
+            let seconds = zone.firstTime(from: milliseconds / 1_000 + 1, isOnce: isOnce) { local in
+                nextInUTC(after: local * 1_000 - 1, fields).map { $0 / 1_000 }
+            }
+            return seconds.map { $0 * 1_000 }
         }
+    }
+
+    private func nextInUTC(after milliseconds: Int64, _ fields: Fields) -> Int64? {
         let minute = milliseconds / 60_000 + 1
         let firstDay = minute / 1_440
         for day in firstDay..<(firstDay + 8 * 366) {

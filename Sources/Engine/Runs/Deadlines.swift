@@ -1,5 +1,3 @@
-import RaftoralTemporalMessages
-
 // Time passes for a run through `Advance` commands. A command says only that something is due; the state says what.
 extension Execution {
     /// The time at which the leader has to propose that the run advances.

@@ -153,6 +153,10 @@ public struct EventLog: Equatable, Sendable {
             piece(with: first).pageEnd(from: first, byteCountMax: byteCountMax), first + Int64(max(1, countMax)) - 1)
     }
 
+    /// The attributes of an event.
+    package subscript(id: Int64) -> EventAttributes? { event(id)?.attributes }
+    package var last: EventAttributes? { self[count] }
+
     public func event(_ id: Int64) -> Temporal.HistoryEvent? {
         let slice = slice(from: id, through: id)
         var fields = ProtobufFields(slice)

@@ -71,25 +71,20 @@ public final class Execution {
 
     public var request: Temporal.StartWorkflowExecutionRequest { state.request }
     public var isRunning: Bool { state.status == .running }
-    public var execution: Temporal.WorkflowExecution {
-        Temporal.WorkflowExecution(workflowID: request.workflowID, runID: state.runID)
-    }
+    public var execution: Temporal.WorkflowExecution { .init(workflowID: request.workflowID, runID: state.runID) }
 
     // MARK: - Events
 
     /// Adds an event that does not wait for the end of a workflow task. Returns its id.
     @discardableResult
     func append(
-        _ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change, userMetadata: [UInt8] = [],
-        links: [[UInt8]] = []
+        _ attributes: EventAttributes, _ change: borrowing Change, userMetadata: [UInt8] = [], links: [[UInt8]] = []
     ) -> Int64 {
         add(noted(attributes, change), at: change.now, index: taskID(change), userMetadata: userMetadata, links: links)
     }
 
     /// Takes note of an event that enters the history now, and completes it.
-    private func noted(
-        _ attributes: Temporal.HistoryEvent.Attributes, _ change: borrowing Change
-    ) -> Temporal.HistoryEvent.Attributes {
+    private func noted(_ attributes: EventAttributes, _ change: borrowing Change) -> EventAttributes {
         guard change.rules.fillsAllFields else { return attributes }
         ExternalPayloads(run: self).count(in: attributes)
         return attributes.naming(namespaceID)
@@ -98,7 +93,7 @@ public final class Execution {
     /// Adds events of the outside world, at once or once the workflow task that is out has ended, and has a worker look at them.
     /// - Parameter firstTime: of the first event, if it has happened before this entry.
     func record(
-        _ events: [Temporal.HistoryEvent.Attributes], firstTime: Temporal.Timestamp? = nil, links: [[UInt8]] = [],
+        _ events: [EventAttributes], firstTime: Temporal.Timestamp? = nil, links: [[UInt8]] = [],
         needsWorker: Bool = true, _ change: inout Change
     ) {
         var time = firstTime
@@ -117,9 +112,13 @@ public final class Execution {
         if needsWorker || isTransient { workflowTask.schedule(&change) }
     }
 
+    func record(_ event: EventAttributes, links: [[UInt8]] = [], needsWorker: Bool = true, _ change: inout Change) {
+        record([event], links: links, needsWorker: needsWorker, &change)
+    }
+
     /// The event enters the history after the commands of the workflow task.
     func buffer(
-        _ attributes: Temporal.HistoryEvent.Attributes, time: Temporal.Timestamp? = nil, links: [[UInt8]] = [],
+        _ attributes: EventAttributes, time: Temporal.Timestamp? = nil, links: [[UInt8]] = [],
         _ change: borrowing Change
     ) {
         state.bufferedEvents.append(
@@ -151,7 +150,7 @@ public final class Execution {
 
     /// The end of an activity or a child names the event of its start, whose id is known only now.
     func appendLinked(
-        _ attributes: Temporal.HistoryEvent.Attributes, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change,
+        _ attributes: EventAttributes, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change,
         time: Temporal.Timestamp? = nil, links: [[UInt8]] = []
     ) {
         var attributes = noted(attributes, change)
@@ -162,14 +161,12 @@ public final class Execution {
             attributes.setStartedEventID(child.startedEventID)
         }
         let eventID = add(attributes, at: time?.milliseconds ?? change.now, index: taskID(change), links: links)
-        if case .workflowExecutionOptionsUpdatedEventAttributes(let options) = attributes {
+        switch attributes {
+        case .workflowExecutionOptionsUpdatedEventAttributes(let options):
             state.didAttach(options.attachedRequestID, eventID: eventID)
-        }
-        if case .activityTaskStartedEventAttributes(let started) = attributes {
-            startedIDs[started.scheduledEventID] = eventID
-        }
-        if case .childWorkflowExecutionStartedEventAttributes(let started) = attributes {
-            children.didRecord(started, eventID: eventID)
+        case .activityTaskStartedEventAttributes(let started): startedIDs[started.scheduledEventID] = eventID
+        case .childWorkflowExecutionStartedEventAttributes(let started): children.didRecord(started, eventID: eventID)
+        default: break
         }
     }
 
@@ -180,12 +177,12 @@ public final class Execution {
 
     /// - Parameter index: of the log entry that brings the event.
     func add(
-        _ attributes: Temporal.HistoryEvent.Attributes, at milliseconds: Int64, index: LogIndex,
-        userMetadata: [UInt8] = [], links: [[UInt8]] = []
+        _ attributes: EventAttributes, at milliseconds: Int64, index: LogIndex, userMetadata: [UInt8] = [],
+        links: [[UInt8]] = []
     ) -> Int64 {
         var event = Temporal.HistoryEvent(
-            eventID: history.nextEventID, eventTime: Temporal.Timestamp(milliseconds: milliseconds),
-            eventType: attributes.eventType, userMetadata: userMetadata, links: links, attributes: attributes)
+            eventID: history.nextEventID, eventTime: .init(milliseconds: milliseconds), eventType: attributes.eventType,
+            userMetadata: userMetadata, links: links, attributes: attributes)
         // SDKs that do not know the event pass over it.
         switch event.eventType {
         case .nexusOperationCancelRequestCompleted, .nexusOperationCancelRequestFailed: event.workerMayIgnore = true
@@ -210,22 +207,16 @@ public final class Execution {
         state.isCancelRequested = true
         // A Swift workflow that has not begun has nothing to undo.
         if isSwiftWorkflow, state.firstTaskMilliseconds > change.now {
-            close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
+            close(.canceled, .workflowExecutionCanceled(), change)
             return .done
         }
         endBackoff(change)
         record(
-            [
-                .workflowExecutionCancelRequestedEventAttributes(
-                    Temporal.WorkflowExecutionCancelRequestedEventAttributes(
-                        cause: request.reason, externalInitiatedEventID: initiatedEventID,
-                        externalWorkflowExecution: other,
-                        identity: request.identity))
-            ], links: request.links, &change)
+            .workflowExecutionCancelRequested(
+                cause: request.reason, externalInitiatedEventID: initiatedEventID, externalWorkflowExecution: other,
+                identity: request.identity), links: request.links, &change)
         // A run that waits for a limit has not begun either.
-        if waitsForLimit, change.rules.cancelsWaitingRuns {
-            close(.canceled, .workflowExecutionCanceledEventAttributes(.init()), change)
-        }
+        if waitsForLimit, change.rules.cancelsWaitingRuns { close(.canceled, .workflowExecutionCanceled(), change) }
         return .done
     }
 
@@ -234,17 +225,20 @@ public final class Execution {
     ) -> ExecutionResult {
         closeForcibly(
             .terminated,
-            .workflowExecutionTerminatedEventAttributes(
-                Temporal.WorkflowExecutionTerminatedEventAttributes(
-                    reason: request.reason, details: request.details, identity: request.identity)),
+            .workflowExecutionTerminated(reason: request.reason, details: request.details, identity: request.identity),
             links: request.links, &change)
         return .done
     }
 
+    /// Terminates the run in the name of the server.
+    func terminate(because reason: String, _ change: inout Change) {
+        _ = terminate(.init(reason: reason, identity: ExecutionMachine.identity), &change)
+    }
+
     /// The run is over; nothing of it is under way any more.
     func close(
-        _ status: Temporal.WorkflowExecutionStatus, _ attributes: Temporal.HistoryEvent.Attributes,
-        links: [[UInt8]] = [], _ change: borrowing Change
+        _ status: Temporal.WorkflowExecutionStatus, _ attributes: EventAttributes, links: [[UInt8]] = [],
+        _ change: borrowing Change
     ) {
         append(attributes, change, links: links)
         children.notifyParentAndChildren(attributes)
@@ -262,8 +256,8 @@ public final class Execution {
 
     /// Ends the run from outside. A workflow task that is out ends with it.
     func closeForcibly(
-        _ status: Temporal.WorkflowExecutionStatus, _ attributes: Temporal.HistoryEvent.Attributes,
-        links: [[UInt8]] = [], _ change: inout Change
+        _ status: Temporal.WorkflowExecutionStatus, _ attributes: EventAttributes, links: [[UInt8]] = [],
+        _ change: inout Change
     ) {
         workflowTask.closeForcibly(change)
         _ = flushBufferedEvents(change)
@@ -287,10 +281,8 @@ public final class Execution {
             : history.count >= Self.eventCountMax || history.byteCount >= Self.historyByteCountMax
         guard isTooLong else { return }
         let exceeded = isSwiftWorkflow || history.byteCount >= Self.historyByteCountMax ? "size" : "count"
-        let attributes = Temporal.WorkflowExecutionTerminatedEventAttributes(
-            reason: "Workflow history \(change.rules.fillsAllFields ? exceeded : "size / count") exceeds limit.",
-            identity: "history-service")
-        closeForcibly(.terminated, .workflowExecutionTerminatedEventAttributes(attributes), &change)
+        let reason = "Workflow history \(change.rules.fillsAllFields ? exceeded : "size / count") exceeds limit."
+        terminate(because: reason, &change)
     }
 
     // MARK: - Figures

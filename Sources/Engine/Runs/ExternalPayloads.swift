@@ -1,11 +1,10 @@
 import RaftoralProtobuf
-import RaftoralTemporalMessages
 
 /// SDKs can store large values elsewhere, and send payloads that refer to them. A run counts those in its history.
 struct ExternalPayloads {
     let run: Execution
 
-    func count(in event: Temporal.HistoryEvent.Attributes) {
+    func count(in event: EventAttributes) {
         switch event {
         case .workflowExecutionStartedEventAttributes(let start):
             count(input: start.input, header: start.header)
@@ -57,9 +56,7 @@ struct ExternalPayloads {
     /// For the new run of a reset, which begins with a part of another history.
     func count(inheritedFrom base: Execution) {
         guard base.state.externalPayloadCount > 0 else { return }
-        for id in 1..<run.history.nextEventID {
-            if let event = run.history.event(id)?.attributes { count(in: event) }
-        }
+        for id in 1..<run.history.nextEventID { if let event = run.history[id] { count(in: event) } }
     }
 
     private func count(input: [UInt8], header: [UInt8]) {

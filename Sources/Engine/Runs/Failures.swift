@@ -9,12 +9,12 @@ extension Temporal.Failure {
 
     /// Also reads a failure whose texts contain U+0000, which Swift's messages cannot carry: it becomes U+FFFD.
     init?(reading bytes: [UInt8]) {
-        let mended = {
+        let withoutNUL = {
             Self.replacingNUL(
                 in: bytes[...], texts: [FailureField.message, FailureField.source, FailureField.stackTrace],
                 nested: [FailureField.applicationFailureInfo: [ApplicationFailureField.type]])
         }
-        guard let failure = (try? Self(decoding: bytes)) ?? (try? Self(decoding: mended())) else { return nil }
+        guard let failure = (try? Self(decoding: bytes)) ?? (try? Self(decoding: withoutNUL())) else { return nil }
         self = failure
     }
 
@@ -36,6 +36,15 @@ extension Temporal.Failure {
         }
         return output
     }
+
+    /// Unlike `ofServer`, this failure names the server as its source, and allows a retry.
+    package static func ofRefusedTask(_ message: String) -> Self {
+        Self(message: message, source: "Server", failureInfo: .serverFailureInfo(.init()))
+    }
+
+    package static let ofWorkflowTimeout = Self(
+        message: "workflow timeout", source: "Server",
+        failureInfo: .timeoutFailureInfo(.init(timeoutType: .startToClose)))
 
     /// No retry could end otherwise.
     static func ofServer(_ message: String) -> Self {

@@ -1,7 +1,4 @@
-import RaftoralBase
 import RaftoralEngineMessages
-import RaftoralProtobuf
-import RaftoralTemporalMessages
 
 // The node that answers a reader makes the pages of a history from its own state.
 extension Execution {
@@ -36,8 +33,7 @@ extension Execution {
             return Array(history.slice(from: history.count, through: history.count))
         }
         event.eventType = .workflowExecutionContinuedAsNew
-        event.attributes = .workflowExecutionContinuedAsNewEventAttributes(
-            Temporal.WorkflowExecutionContinuedAsNewEventAttributes(newExecutionRunID: next))
+        event.attributes = .workflowExecutionContinuedAsNew(newExecutionRunID: next)
         var bytes: [UInt8] = []
         EventLog.append(event, to: &bytes)
         return bytes

@@ -1,6 +1,5 @@
 import HeapModule
 import RaftoralBase
-import RaftoralTemporalMessages
 
 /// An activity or a timer that is open.
 public protocol Pending {

@@ -6,23 +6,18 @@ enum RetryDecision: Equatable {
     case after(milliseconds: Int64)
     case never(Temporal.RetryState)
 
-    var retryState: Temporal.RetryState {
-        switch self {
-        case .after: .inProgress
-        case .never(let state): state
-        }
-    }
+    var retryState: Temporal.RetryState { if case .never(let state) = self { state } else { .inProgress } }
 }
 
 extension Temporal.RetryPolicy {
     /// With the server's defaults where nothing is said: from 1 s on, doubled each time up to 100 times the first wait, without end.
     package var filled: Temporal.RetryPolicy {
         var policy = self
-        if policy.initialInterval.milliseconds == 0 { policy.initialInterval = Temporal.Duration(milliseconds: 1_000) }
+        if policy.initialInterval.milliseconds == 0 { policy.initialInterval = .init(milliseconds: 1_000) }
         // Whatever is no number of at least 1 is none.
         if !(policy.backoffCoefficient >= 1) { policy.backoffCoefficient = 2 }
         if policy.maximumInterval.milliseconds == 0 {
-            policy.maximumInterval = Temporal.Duration(milliseconds: policy.initialInterval.milliseconds * 100)
+            policy.maximumInterval = .init(milliseconds: policy.initialInterval.milliseconds * 100)
         }
         return policy
     }
@@ -42,16 +37,7 @@ extension Temporal.RetryPolicy {
         }
         return Int64(min(delay, longest))
     }
-}
 
-extension PendingActivity {
-    func nextAttempt(after failure: [UInt8], now: Int64, _ rules: Rules) -> RetryDecision {
-        guard let policy = attributes.retryPolicy else { return .never(.retryPolicyNotSet) }
-        return policy.nextAttempt(after: attempt, failure, now: now, end: closeDeadlineMilliseconds, rules)
-    }
-}
-
-extension Temporal.RetryPolicy {
     /// - Parameter end: no attempt begins at this time or later; 0: whenever.
     func nextAttempt(after attempt: Int32, _ failure: [UInt8], now: Int64, end: Int64, _ rules: Rules) -> RetryDecision
     {
@@ -67,7 +53,7 @@ extension Temporal.RetryPolicy {
             if let asked = application.nextRetryDelay, asked.milliseconds > 0 { delay = asked.milliseconds }
         case .serverFailureInfo(let server) where server.nonRetryable: return .never(.nonRetryableFailure)
         case .timeoutFailureInfo(let timeout)
-        where nonRetryableErrorTypes.contains("TemporalTimeout:" + timeout.timeoutType.name):
+        where nonRetryableErrorTypes.contains("TemporalTimeout:" + timeout.timeoutType.title):
             return .never(.nonRetryableFailure)
         case .timeoutFailureInfo(let timeout) where rules.readsAllFailures:
             if ![.startToClose, .heartbeat].contains(timeout.timeoutType) { return .never(.timeout) }
@@ -76,5 +62,12 @@ extension Temporal.RetryPolicy {
         if maximumAttempts > 0, attempt >= maximumAttempts { return .never(.maximumAttemptsReached) }
         if end > 0, now + delay >= end { return .never(.timeout) }
         return .after(milliseconds: delay)
+    }
+}
+
+extension PendingActivity {
+    func nextAttempt(after failure: [UInt8], now: Int64, _ rules: Rules) -> RetryDecision {
+        guard let policy = attributes.retryPolicy else { return .never(.retryPolicyNotSet) }
+        return policy.nextAttempt(after: attempt, failure, now: now, end: closeDeadlineMilliseconds, rules)
     }
 }

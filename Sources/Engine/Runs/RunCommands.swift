@@ -1,12 +1,10 @@
-import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.Start: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.Start: AnyLevelCommand {
     var runTarget: Target { .workflow(id: request.workflowID, runID: "") }
     var expectedTasks: ExpectedTasks {
         if request.requestEagerExecution { return .none }
-        return .firstTask(.workflow, id: request.workflowID, queue: request.taskQueue?.name ?? "")
+        return .firstTask(.workflow, id: request.workflowID, queue: request.taskQueue.name)
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -14,8 +12,7 @@ extension ExecutionCommand.Start: EngineCommand {
     }
 }
 
-extension ExecutionCommand.Cancel: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.Cancel: AnyLevelCommand {
     var runTarget: Target { Target(request.workflowExecution, orNewestOf: request.firstExecutionRunID) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -25,8 +22,7 @@ extension ExecutionCommand.Cancel: EngineCommand {
     }
 }
 
-extension ExecutionCommand.Terminate: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.Terminate: AnyLevelCommand {
     var runTarget: Target { Target(request.workflowExecution, orNewestOf: request.firstExecutionRunID) }
     var freesSpace: Bool { true }
     func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd }
@@ -37,8 +33,7 @@ extension ExecutionCommand.Terminate: EngineCommand {
     }
 }
 
-extension ExecutionCommand.Advance: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.Advance: AnyLevelCommand {
     var runTarget: Target { .own(run) }
     /// Without a run, the command only brings the time by which runs expire.
     var freesSpace: Bool { run == 0 }
@@ -55,24 +50,24 @@ extension ExecutionCommand.Advance: EngineCommand {
     }
 }
 
-extension ExecutionCommand.Delete: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.Delete: RulesLevelCommand {
     var runTarget: Target { Target(execution) }
     var isStoredAtOnce: Bool { true }
     var freesSpace: Bool { true }
     func receivers(from run: Execution) -> [RunName] { run.outbox.receiversOfEnd }
 
-    /// The run is terminated first, so that its parent and its children hear of its end.
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        engine.update(try engine.find(self.execution), &change) { run, change in
-            if run.isRunning {
-                _ = run.terminate(
-                    .init(reason: "Delete workflow execution", identity: ExecutionMachine.identity), &change)
-            }
-            run.state.isDeleted = true
-            run.activities.shortenLingering(change)
-            run.operations.removeAll()
-        }
+        engine.update(try engine.find(self.execution), &change) { $0.delete(&$1) }
+    }
+}
+
+extension Execution {
+    /// The run is terminated first, so that its parent and its children hear of its end.
+    func delete(_ change: inout Change) -> ExecutionResult {
+        if isRunning { terminate(because: "Delete \(kind.noun) execution", &change) }
+        state.isDeleted = true
+        activities.shortenLingering(change)
+        operations.removeAll()
         return .done
     }
 }

@@ -1,6 +1,3 @@
-import RaftoralBase
-import RaftoralTemporalMessages
-
 // The engine updates its figures by increments. Tests and the simulator derive them again from the stored state, and compare.
 extension ExecutionMachine {
     /// Describes a figure of the runs that is wrong after the last entry.

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -14,15 +13,11 @@ package struct RunStarts {
         let request = start.request
         if engine.scope.record.isDeprecated, start.parent == nil { throw .namespaceDeprecated(engine.scope.name) }
         // The search attributes of a child were checked with its parent's command.
-        if engine.rules.checksSearchAttributes, start.parent == nil,
-            let reason = request.searchAttributes?.problem(engine.searchAttributes)
-        {
-            throw .invalid(reason)
+        if engine.rules.checksSearchAttributes, start.parent == nil {
+            try Validation.refuse(for: request.searchAttributes?.problem(engine.searchAttributes))
         }
-        if let attributes = request.searchAttributes, start.parent == nil, !attributes.areOfScheduledRun,
-            let reason = attributes.nameProblem(engine.rules)
-        {
-            throw .invalid(reason)
+        if let attributes = request.searchAttributes, start.parent == nil, !attributes.areOfScheduledRun {
+            try Validation.refuse(for: attributes.nameProblem(engine.rules))
         }
         if let reason = Validation.zone(of: request.cronSchedule, among: engine.zones) { throw .invalid(reason) }
         // A bad override is refused before a running workflow is terminated for the start.
@@ -109,9 +104,7 @@ package struct RunStarts {
         if start.request.terminatesExisting {
             try engine.requireCapacity(replacing: 1, change)
             try start.requireRoomForUpdate(change)
-            let reason = Temporal.TerminateWorkflowExecutionRequest(
-                reason: "TerminateIfRunning WorkflowIdReusePolicy", identity: "history-service")
-            engine.update(run, &change) { $0.terminate(reason, &$1) }
+            engine.update(run, &change) { $0.terminate(because: "TerminateIfRunning WorkflowIdReusePolicy", &$1) }
             return nil
         }
         guard start.signal != nil || start.request.workflowIDConflictPolicy == .useExisting else {
@@ -152,7 +145,7 @@ package struct RunStarts {
         let mayBeEager =
             start.request.requestEagerExecution && delay == 0
             && (!engine.rules.ordersAndLimitsTasks || TaskPriority(start.request.priority).mayBeEager)
-            && engine.scope.settings(.admission, start.request.workflowType?.name ?? "") == nil
+            && engine.scope.settings(.admission, start.request.workflowType.name) == nil
         var state = ExecutionState(
             runID: start.runID, request: start.request.kept, status: .running, startedMilliseconds: change.now,
             nextAttempt: 1, firstTaskMilliseconds: change.now + delay, firstRunID: start.runID,
@@ -210,21 +203,18 @@ extension Execution {
         var attributes = Temporal.WorkflowExecutionStartedEventAttributes(
             workflowType: request.workflowType, parentWorkflowNamespace: parent == nil ? "" : namespaceName,
             parentWorkflowExecution: parent?.execution, parentInitiatedEventID: parent?.initiatedEventID ?? 0,
-            taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal), input: request.input,
-            workflowExecutionTimeout: Temporal.Duration(limit: executionTimeout),
-            workflowRunTimeout: request.effectiveRunTimeout,
-            workflowTaskTimeout: Temporal.Duration(milliseconds: workflowTask.timeout),
-            originalExecutionRunID: state.runID, identity: request.identity, firstExecutionRunID: state.firstRunID,
+            taskQueue: .normal(request.taskQueue.name), input: request.input,
+            workflowExecutionTimeout: .init(limit: executionTimeout), workflowRunTimeout: request.effectiveRunTimeout,
+            workflowTaskTimeout: .init(milliseconds: workflowTask.timeout), originalExecutionRunID: state.runID,
+            identity: request.identity, firstExecutionRunID: state.firstRunID,
             retryPolicy: rules.recordsDetails ? request.retryPolicy?.filled : request.retryPolicy,
             attempt: state.attempt,
             workflowExecutionExpirationTime: executionTimeout == 0
-                ? nil : Temporal.Timestamp(milliseconds: state.chainExpiresMilliseconds),
-            cronSchedule: request.cronSchedule,
+                ? nil : .init(milliseconds: state.chainExpiresMilliseconds), cronSchedule: request.cronSchedule,
             firstWorkflowTaskBackoff: rules.recordsDetails ? .init(milliseconds: delay) : .init(limit: delay),
             memo: request.memo?.encoded() ?? [], searchAttributes: request.searchAttributes?.encoded() ?? [],
-            header: request.header, workflowID: request.workflowID,
-            rootWorkflowExecution: state.root, priority: request.priority,
-            completionCallbacks: callbacks.all.map(\.callback),
+            header: request.header, workflowID: request.workflowID, rootWorkflowExecution: state.root,
+            priority: request.priority, completionCallbacks: callbacks.all.map(\.callback),
             propagatedNexusSerializationContext: request.propagatedNexusSerializationContext)
         if parent != nil, rules.fillsAllFields { attributes.parentWorkflowNamespaceID = namespaceID }
         version.current?.record(in: &attributes)
@@ -245,14 +235,14 @@ extension Execution {
     public var continuedRunID: String? { state.status == .continuedAsNew ? nextRunID : nil }
 
     /// The run that has continued this one as new, retried it, or followed it by cron.
-    public var nextRunID: String? { history.event(history.count)?.attributes?.nextRunID }
+    public var nextRunID: String? { history.last?.nextRunID }
+}
 
-    func link(_ reference: Temporal.Link.WorkflowEvent.Reference) -> Temporal.Link {
-        Temporal.Link(
+extension Temporal.WorkflowExecution {
+    package func link(_ reference: Temporal.Link.WorkflowEvent.Reference, in namespace: String) -> Temporal.Link {
+        .init(
             variant: .workflowEvent(
-                .init(
-                    namespace: namespaceName, workflowID: request.workflowID, runID: state.runID, reference: reference))
-        )
+                .init(namespace: namespace, workflowID: workflowID, runID: runID, reference: reference)))
     }
 }
 
@@ -274,8 +264,16 @@ extension Temporal.StartWorkflowExecutionRequest {
 
     /// The run timeout is no longer than the execution timeout. It is nil if the start has set neither.
     package var effectiveRunTimeout: Temporal.Duration? {
-        let timeout = shorter(workflowRunTimeout.milliseconds, workflowExecutionTimeout.milliseconds)
-        return workflowRunTimeout == nil ? .init(limit: timeout) : .init(milliseconds: timeout)
+        workflowRunTimeout == nil ? .init(limit: runTimeoutMilliseconds) : .init(milliseconds: runTimeoutMilliseconds)
+    }
+
+    var runTimeoutMilliseconds: Int64 {
+        shorter(workflowRunTimeout.milliseconds, workflowExecutionTimeout.milliseconds)
+    }
+
+    var taskTimeoutMilliseconds: Int64 {
+        let asked = min(workflowTaskTimeout.milliseconds, WorkflowTaskPart.workflowTaskTimeoutMax)
+        return shorter(asked == 0 ? WorkflowTaskPart.workflowTaskTimeoutDefault : asked, runTimeoutMilliseconds)
     }
 
     fileprivate var terminatesExisting: Bool {

@@ -9,21 +9,18 @@ final class Successor {
     var state: ExecutionState
     let input: [UInt8]
     let header: [UInt8]
-    /// The id of the previous run, for event 1.
-    let former: String
     let initiator: Temporal.ContinueAsNewInitiator
     let failure: [UInt8]
     /// The signals that the previous Swift run left unread.
     var signals: [Temporal.WorkflowExecutionSignaledEventAttributes] = []
 
     init(
-        state: ExecutionState, input: [UInt8], header: [UInt8], former: String,
-        initiator: Temporal.ContinueAsNewInitiator, failure: [UInt8] = []
+        state: ExecutionState, input: [UInt8], header: [UInt8], initiator: Temporal.ContinueAsNewInitiator,
+        failure: [UInt8]
     ) {
         self.state = state
         self.input = input
         self.header = header
-        self.former = former
         self.initiator = initiator
         self.failure = failure
     }
@@ -37,7 +34,7 @@ extension RunStarts {
             request.input = successor.input
             request.header = successor.header
             var start = run.startAttributes(request, change.rules)
-            start.continuedExecutionRunID = successor.former
+            start.continuedExecutionRunID = former.state.runID
             start.initiator = successor.initiator
             start.continuedFailure = successor.failure
             start.lastCompletionResult = successor.state.lastCompletionResult
@@ -75,9 +72,7 @@ struct RunChain {
         kept.workflowStartDelay = nil
         kept.userMetadata = []
         // A retry or a cron run begins as this run began.
-        if initiator != .workflow,
-            case .workflowExecutionStartedEventAttributes(let start)? = run.history.event(1)?.attributes
-        {
+        if initiator != .workflow, case .workflowExecutionStartedEventAttributes(let start)? = run.history[1] {
             kept.memo = try? Temporal.Memo(decoding: start.memo)
             kept.searchAttributes = try? Temporal.SearchAttributes(decoding: start.searchAttributes)
             kept.searchAttributes?.clean([:], change.rules)
@@ -95,8 +90,7 @@ struct RunChain {
         state.hasCorrectedChain = run.state.hasCorrectedChain
         run.version.pass(toSuccessor: &state, initiator)
         return Successor(
-            state: state, input: request.input, header: request.header, former: run.state.runID, initiator: initiator,
-            failure: failure)
+            state: state, input: request.input, header: request.header, initiator: initiator, failure: failure)
     }
 
     // MARK: - Ends
@@ -105,10 +99,9 @@ struct RunChain {
         run.successor = nextByCron(failure: [], result: result, change)
         run.close(
             .completed,
-            .workflowExecutionCompletedEventAttributes(
-                Temporal.WorkflowExecutionCompletedEventAttributes(
-                    result: result, workflowTaskCompletedEventID: completedID,
-                    newExecutionRunID: run.successor?.state.runID ?? "")), change)
+            .workflowExecutionCompleted(
+                result: result, workflowTaskCompletedEventID: completedID,
+                newExecutionRunID: run.successor?.state.runID ?? ""), change)
     }
 
     /// The workflow's code has failed.
@@ -117,25 +110,20 @@ struct RunChain {
         run.successor = next
         run.close(
             .failed,
-            .workflowExecutionFailedEventAttributes(
-                Temporal.WorkflowExecutionFailedEventAttributes(
-                    failure: failure, retryState: retryState, workflowTaskCompletedEventID: completedID,
-                    newExecutionRunID: next?.state.runID ?? "")), change)
+            .workflowExecutionFailed(
+                failure: failure, retryState: retryState, workflowTaskCompletedEventID: completedID,
+                newExecutionRunID: next?.state.runID ?? ""), change)
     }
 
     /// The time of the run is over, or that of the whole chain, which ends it.
     func timeOut(_ change: inout Change) {
-        let failure = Temporal.Failure(
-            message: "workflow timeout", source: "Server",
-            failureInfo: .timeoutFailureInfo(Temporal.TimeoutFailureInfo(timeoutType: .startToClose)))
+        let failure = Temporal.Failure.ofWorkflowTimeout
         let isLast = run.state.chainExpiresMilliseconds > 0 && change.now >= run.state.chainExpiresMilliseconds
         let (next, retryState) = isLast ? (nil, .timeout) : retry(after: failure.encoded(), change)
         run.successor = next
         run.closeForcibly(
-            .timedOut,
-            .workflowExecutionTimedOutEventAttributes(
-                Temporal.WorkflowExecutionTimedOutEventAttributes(
-                    retryState: retryState, newExecutionRunID: next?.state.runID ?? "")), &change)
+            .timedOut, .workflowExecutionTimedOut(retryState: retryState, newExecutionRunID: next?.state.runID ?? ""),
+            &change)
     }
 
     /// A Swift workflow may end without having noticed its cancellation.
@@ -175,16 +163,15 @@ struct RunChain {
         next.input = asked.input
         next.header = asked.header
         if let type = asked.workflowType, !type.name.isEmpty { next.workflowType = type }
-        let queue = asked.taskQueue?.name ?? ""
-        next.taskQueue = Temporal.TaskQueue(name: queue.isEmpty ? next.taskQueue?.name ?? "" : queue, kind: .normal)
+        let queue = asked.taskQueue.name
+        next.taskQueue = .normal(queue.isEmpty ? next.taskQueue.name : queue)
         if let timeout = asked.workflowRunTimeout, timeout.milliseconds > 0 { next.workflowRunTimeout = timeout }
         if let timeout = asked.workflowTaskTimeout, timeout.milliseconds > 0 { next.workflowTaskTimeout = timeout }
         // A Swift workflow has no way to pass its policy on, and an older chain may rely on keeping it.
         if asked.retryPolicy != nil || run.state.hasCorrectedChain && !run.isSwiftWorkflow {
             next.retryPolicy = asked.retryPolicy
         }
-        next.workflowRunTimeout = Temporal.Duration(
-            milliseconds: shorter(next.workflowRunTimeout.milliseconds, next.workflowExecutionTimeout.milliseconds))
+        next.workflowRunTimeout = .init(milliseconds: next.runTimeoutMilliseconds)
         next.cronSchedule = asked.cronSchedule
         next.memo = asked.memo
         next.searchAttributes = asked.searchAttributes
@@ -204,20 +191,15 @@ struct RunChain {
         run.successor = successor
         run.close(
             .continuedAsNew,
-            .workflowExecutionContinuedAsNewEventAttributes(
-                Temporal.WorkflowExecutionContinuedAsNewEventAttributes(
-                    newExecutionRunID: successor.state.runID, workflowType: next.workflowType,
-                    taskQueue: next.taskQueue,
-                    input: asked.input, workflowRunTimeout: next.workflowRunTimeout,
-                    workflowTaskTimeout: Temporal.Duration(
-                        milliseconds: WorkflowTaskPart.boundedTaskTimeout(
-                            next.workflowTaskTimeout.milliseconds, runTimeout: next.workflowRunTimeout.milliseconds)),
-                    workflowTaskCompletedEventID: completedID,
-                    backoffStartInterval: asked.backoffStartInterval,
-                    header: asked.header, memo: asked.memo?.encoded() ?? [],
-                    searchAttributes: (change.rules.recordsDetails ? next.searchAttributes : asked.searchAttributes)?
-                        .encoded() ?? [], inheritBuildID: asked.inheritBuildID, initialVersioningBehavior: behavior)),
-            change)
+            .workflowExecutionContinuedAsNew(
+                newExecutionRunID: successor.state.runID, workflowType: next.workflowType, taskQueue: next.taskQueue,
+                input: asked.input, workflowRunTimeout: next.workflowRunTimeout,
+                workflowTaskTimeout: .init(milliseconds: next.taskTimeoutMilliseconds),
+                workflowTaskCompletedEventID: completedID, backoffStartInterval: asked.backoffStartInterval,
+                header: asked.header, memo: asked.memo?.encoded() ?? [],
+                searchAttributes: (change.rules.recordsDetails ? next.searchAttributes : asked.searchAttributes)?
+                    .encoded() ?? [], inheritBuildID: asked.inheritBuildID, initialVersioningBehavior: behavior), change
+        )
     }
 }
 

@@ -52,7 +52,7 @@ extension Optional<Temporal.Duration> {
 }
 
 extension Temporal.RetryPolicy {
-    fileprivate mutating func shortenDurations() {
+    package mutating func shortenDurations() {
         initialInterval.shorten()
         maximumInterval.shorten()
         // Its default is 100 times the first wait.
@@ -70,14 +70,6 @@ extension Temporal.StartWorkflowExecutionRequest {
         workflowRunTimeout.shorten()
         retryPolicy?.shortenDurations()
     }
-}
-
-extension Temporal.StartActivityExecutionRequest {
-    public mutating func shortenDurations() { retryPolicy?.shortenDurations() }
-}
-
-extension Temporal.ActivityOptions {
-    public mutating func shortenDurations() { retryPolicy?.shortenDurations() }
 }
 
 extension Temporal.Command {

@@ -1,57 +1,27 @@
-import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.CreateSchedule: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.applyToSchedules(.createSchedule(self), &change)
-    }
+extension ExecutionCommand.CreateSchedule: SchedulerCommand, RunlessCommand {
+    var command: ExecutionCommand { .createSchedule(self) }
 }
 
-extension ExecutionCommand.UpdateSchedule: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.applyToSchedules(.updateSchedule(self), &change)
-    }
+extension ExecutionCommand.UpdateSchedule: SchedulerCommand, RunlessCommand {
+    var command: ExecutionCommand { .updateSchedule(self) }
 }
 
-extension ExecutionCommand.PatchSchedule: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.applyToSchedules(.patchSchedule(self), &change)
-    }
+extension ExecutionCommand.PatchSchedule: SchedulerCommand, RunlessCommand {
+    var command: ExecutionCommand { .patchSchedule(self) }
 }
 
-extension ExecutionCommand.DeleteSchedule: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
+extension ExecutionCommand.DeleteSchedule: SchedulerCommand, RunlessCommand {
+    var command: ExecutionCommand { .deleteSchedule(self) }
     var freesSpace: Bool { true }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.applyToSchedules(.deleteSchedule(self), &change)
-    }
 }
 
-extension ExecutionCommand.AdvanceSchedule: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
+extension ExecutionCommand.AdvanceSchedule: SchedulerCommand {
+    var command: ExecutionCommand { .advanceSchedule(self) }
     var runTarget: Target { workflowID.isEmpty ? .none : .workflow(id: workflowID, runID: "") }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.applyToSchedules(.advanceSchedule(self), &change)
-    }
 }
 
-extension ExecutionCommand.TimeZone: EngineCommand {
-    static let requiredLevel = Version.rulesLevel
-    var runTarget: Target { .none }
-
-    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
-        try engine.applyToSchedules(.timeZone(self), &change)
-    }
+extension ExecutionCommand.TimeZone: SchedulerCommand, RunlessCommand {
+    var command: ExecutionCommand { .timeZone(self) }
 }

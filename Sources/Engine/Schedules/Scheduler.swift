@@ -22,19 +22,24 @@ package struct ScheduleEntry {
     package let namespace: Namespace
 }
 
-extension ExecutionMachine {
-    func applyToSchedules(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)
-        -> ExecutionResult
-    {
-        guard let scheduler else { throw .invalid("no feature of this program applies the command") }
-        let entry = ScheduleEntry(index: change.index, milliseconds: change.now, namespace: scope)
-        try scheduler.apply(command, entry, in: self) { inner in
-            do throws(ExecutionRejection) { return try perform(inner, &change) } catch { return .refused(error) }
+/// A command that the `Scheduler` applies.
+protocol SchedulerCommand: RulesLevelCommand {
+    var command: ExecutionCommand { get }
+}
+
+extension SchedulerCommand {
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard let scheduler = engine.scheduler else { throw .invalid("no feature of this program applies the command") }
+        let entry = ScheduleEntry(index: change.index, milliseconds: change.now, namespace: engine.scope)
+        try scheduler.apply(command, entry, in: engine) { inner in
+            do throws(ExecutionRejection) { return try engine.perform(inner, &change) } catch { return .refused(error) }
         }
-        changedIndex = change.index
+        engine.changedIndex = change.index
         return .done
     }
+}
 
+extension ExecutionMachine {
     /// For the workflow that the entry names.
     package func isRunning(_ chain: ScheduledRun) -> Bool {
         lookUp(workflowID: chain.workflowID).map { $0.isRunning && $0.state.firstRunID == chain.firstRunID } ?? false

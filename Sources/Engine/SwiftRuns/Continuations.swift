@@ -1,7 +1,5 @@
 import RaftoralBase
 import RaftoralMessages
-import RaftoralModel
-import RaftoralTemporalMessages
 
 // Continue-as-new of Swift workflows. The run ends and the next one begins in one entry, so no message falls between them.
 extension SwiftPart {
@@ -29,7 +27,7 @@ extension SwiftPart {
     /// The run that this one continues as new.
     package var previousRunID: String? {
         guard run.state.runID != run.state.firstRunID,
-            case .workflowExecutionStartedEventAttributes(let start)? = run.history.event(1)?.attributes,
+            case .workflowExecutionStartedEventAttributes(let start)? = run.history[1],
             start.initiator == .workflow
         else { return nil }
         return start.continuedExecutionRunID

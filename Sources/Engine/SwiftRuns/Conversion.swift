@@ -49,13 +49,12 @@ extension Execution {
     fileprivate convenience init(_ function: WorkflowRun, runID: String) {
         self.init(
             id: function.id,
-            state: ExecutionState(
+            state: .init(
                 runID: runID,
-                request: Temporal.StartWorkflowExecutionRequest(
-                    workflowID: function.workflowID, workflowType: Temporal.WorkflowType(name: function.type),
-                    taskQueue: Temporal.TaskQueue(name: Self.functionQueue, kind: .normal),
-                    requestID: function.requestID),
-                status: .running, startedMilliseconds: function.startedMilliseconds, firstRunID: runID, attempt: 1,
+                request: .init(
+                    workflowID: function.workflowID, workflowType: .init(name: function.type),
+                    taskQueue: .normal(Self.functionQueue), requestID: function.requestID), status: .running,
+                startedMilliseconds: function.startedMilliseconds, firstRunID: runID, attempt: 1,
                 executionMilliseconds: function.startedMilliseconds, function: FunctionState(function)))
         // When a timer was started that has fired is not known any more.
         for place in function.records.indices where function.records[place].kind == .timer {
@@ -89,19 +88,18 @@ extension Execution {
 
     private func end(as function: WorkflowRun) {
         let failure = FunctionFailure(message: function.failure, error: nil)
-        let (status, attributes): (Temporal.WorkflowExecutionStatus, Temporal.HistoryEvent.Attributes) =
+        let (status, attributes): (Temporal.WorkflowExecutionStatus, EventAttributes) =
             switch function.status {
             case .running, .completed:
-                (.completed, .workflowExecutionCompletedEventAttributes(.init(result: function.result?.list ?? [])))
-            case .failed: (.failed, .workflowExecutionFailedEventAttributes(.init(failure: failure.encoded())))
-            case .timedOut: (.timedOut, .workflowExecutionTimedOutEventAttributes(.init()))
+                (.completed, .workflowExecutionCompleted(result: function.result?.list ?? []))
+            case .failed: (.failed, .workflowExecutionFailed(failure: failure.encoded()))
+            case .timedOut: (.timedOut, .workflowExecutionTimedOut())
             case .terminated:
-                (.terminated, .workflowExecutionTerminatedEventAttributes(.init(reason: function.failure)))
+                (.terminated, .workflowExecutionTerminated(reason: function.failure))
             case .cancelled:
                 (
                     .canceled,
-                    .workflowExecutionCanceledEventAttributes(
-                        .init(details: Payload(encoding: "", data: Array(function.failure.utf8)).list))
+                    .workflowExecutionCanceled(details: Payload(encoding: "", data: Array(function.failure.utf8)).list)
                 )
             }
         _ = add(attributes, at: function.endedMilliseconds, index: function.endedIndex)

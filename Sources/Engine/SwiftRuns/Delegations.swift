@@ -105,7 +105,7 @@ extension Temporal.Command {
 extension SwiftPart {
     /// The position in the code that waits for this end.
     func position(of end: DelegationEnd) -> UInt32? {
-        switch run.history.event(end.startEventID)?.attributes {
+        switch run.history[end.startEventID] {
         case .activityTaskScheduledEventAttributes(let activity): HistoryEvent.position(of: activity.activityID)
         case .startChildWorkflowExecutionInitiatedEventAttributes(let child):
             HistoryEvent.position(of: HistoryEvent.childStartID(in: child.control) ?? child.control)
@@ -116,8 +116,7 @@ extension SwiftPart {
     /// The position in the code that waits for the start of this child, or nil if the code waits for its end.
     func position(ofUnawaitedChild initiatedEventID: Int64) -> UInt32? {
         guard
-            case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? =
-                run.history.event(initiatedEventID)?.attributes
+            case .startChildWorkflowExecutionInitiatedEventAttributes(let child)? = run.history[initiatedEventID]
         else { return nil }
         return HistoryEvent.childStartID(in: child.control).flatMap(HistoryEvent.position(of:))
     }
@@ -131,7 +130,7 @@ struct DelegationEnd {
     private(set) var failure = ""
 
     /// Nil for all other events.
-    init?(_ attributes: Temporal.HistoryEvent.Attributes?) {
+    init?(_ attributes: EventAttributes?) {
         guard let attributes, let start = attributes.endedActivity ?? attributes.endedChild else { return nil }
         startEventID = start
         switch attributes {
@@ -163,12 +162,9 @@ struct DelegationEnd {
 struct FunctionFailure {
     var message: String
     var error: Payload?
+}
 
-    init(message: String, error: Payload?) {
-        self.message = message
-        self.error = error
-    }
-
+extension FunctionFailure {
     init(_ encoded: [UInt8]) {
         let failure = Temporal.Failure(reading: encoded)
         message = failure?.message ?? ""
@@ -177,8 +173,7 @@ struct FunctionFailure {
 
     func encoded() -> [UInt8] {
         Temporal.Failure(
-            message: message, source: "Swift",
-            failureInfo: .applicationFailureInfo(Temporal.ApplicationFailureInfo(details: error?.list ?? []))
+            message: message, source: "Swift", failureInfo: .applicationFailureInfo(.init(details: error?.list ?? []))
         ).encoded()
     }
 }

@@ -29,7 +29,7 @@ extension Payload {
         self.init(first)
     }
 
-    init(_ payload: Temporal.Payload) {
+    package init(_ payload: Temporal.Payload) {
         let encoding = String(decoding: payload.metadata["encoding"] ?? [], as: UTF8.self)
         // As SDKs write that there is no value.
         self = encoding == "binary/null" ? .null : Payload(encoding: encoding, data: payload.data)

@@ -46,8 +46,7 @@ package struct SwiftPart: RunPart {
         case .workflowExecutionStartedEventAttributes(let start):
             let begun = WorkflowRun(
                 Command.Start(
-                    workflowID: run.request.workflowID, type: run.request.workflowType?.name ?? "",
-                    version: asked.version,
+                    workflowID: run.request.workflowID, type: run.request.workflowType.name, version: asked.version,
                     input: Payload(list: start.input) ?? Payload(data: []), owner: asked.owner,
                     ownerIncarnation: asked.ownerIncarnation, requestID: run.request.requestID,
                     trace: TraceContext(asked.trace)),
@@ -62,16 +61,13 @@ package struct SwiftPart: RunPart {
             .signalExternalWorkflowExecutionInitiatedEventAttributes:
             if let record = HistoryEvent(event) { run.function?.insert(record) }
         case .timerFiredEventAttributes(let fired):
-            guard let position = HistoryEvent.position(of: fired.timerID) else { return }
-            complete(position, nil, "", index, time)
+            complete(HistoryEvent.position(of: fired.timerID), nil, "", index, time)
         case .childWorkflowExecutionStartedEventAttributes(let child):
-            guard let position = position(ofUnawaitedChild: child.initiatedEventID) else { return }
-            complete(position, .null, "", index, time)
+            complete(position(ofUnawaitedChild: child.initiatedEventID), .null, "", index, time)
         case .externalWorkflowExecutionSignaledEventAttributes(let sent):
-            guard let position = HistoryEvent.position(of: sent.control) else { return }
-            complete(position, .null, "", index, time)
+            complete(HistoryEvent.position(of: sent.control), .null, "", index, time)
         case .signalExternalWorkflowExecutionFailedEventAttributes(let unsent):
-            guard let position = HistoryEvent.position(of: unsent.control) else { return }
+            let position = HistoryEvent.position(of: unsent.control)
             let id = unsent.workflowExecution?.workflowID ?? ""
             complete(position, nil, "no other workflow with the id '\(id)' is running", index, time)
         case .workflowExecutionSignaledEventAttributes(let signal):
@@ -103,15 +99,16 @@ package struct SwiftPart: RunPart {
                 index, time)
         case .workflowExecutionTerminatedEventAttributes(let end): didEnd(.terminated, nil, end.reason, index, time)
         default:
-            guard let end = DelegationEnd(event.attributes), let position = position(of: end) else { return }
-            complete(position, end.value, end.failure, index, time)
+            guard let end = DelegationEnd(event.attributes) else { return }
+            complete(position(of: end), end.value, end.failure, index, time)
         }
     }
 
     /// Ends the wait at this position of the code.
     private func complete(
-        _ position: UInt32, _ value: Payload?, _ failure: String, _ index: LogIndex, _ milliseconds: Int64
+        _ position: UInt32?, _ value: Payload?, _ failure: String, _ index: LogIndex, _ milliseconds: Int64
     ) {
+        guard let position else { return }
         run.function?.complete(position, value, failure: failure, index: index, timeMilliseconds: milliseconds)
         run.swiftMemory.effects.append(.completed(run.id, position: position))
     }
@@ -146,9 +143,7 @@ package struct SwiftPart: RunPart {
         let timerID = record.kind == .timer ? record.eventID : record.waitTimerID
         if record.kind.isMessage, end > 0 {
             run.append(
-                .timerStartedEventAttributes(
-                    .init(timerID: timerID, startToFireTimeout: Temporal.Duration(milliseconds: end - change.now))),
-                change)
+                .timerStarted(timerID: timerID, startToFireTimeout: .init(milliseconds: end - change.now)), change)
         }
         if end > 0 {
             run.timers.add(PendingTimer(timerID: timerID, startedEventID: run.history.count, fireMilliseconds: end))
@@ -164,8 +159,8 @@ package struct SwiftPart: RunPart {
         for timer in old {
             run.timers.remove(timer)
             run.append(
-                .timerCanceledEventAttributes(
-                    .init(timerID: timer.timerID, startedEventID: timer.startedEventID, identity: "raftoral")), change)
+                .timerCanceled(timerID: timer.timerID, startedEventID: timer.startedEventID, identity: "raftoral"),
+                change)
         }
     }
 
@@ -174,18 +169,11 @@ package struct SwiftPart: RunPart {
         case .completed: run.chain.end(with: end.result?.list ?? [], 0, change)
         case .cancelled:
             let details = Payload(encoding: "", data: Array(end.failure.utf8)).list
-            run.close(
-                .canceled,
-                .workflowExecutionCanceledEventAttributes(
-                    Temporal.WorkflowExecutionCanceledEventAttributes(details: details)), change)
+            run.close(.canceled, .workflowExecutionCanceled(details: details), change)
         case .terminated:
-            _ = run.terminate(
-                Temporal.TerminateWorkflowExecutionRequest(reason: end.failure, identity: "raftoral"), &change)
+            _ = run.terminate(.init(reason: end.failure, identity: "raftoral"), &change)
         case .timedOut:
-            run.close(
-                .timedOut,
-                .workflowExecutionTimedOutEventAttributes(
-                    Temporal.WorkflowExecutionTimedOutEventAttributes(retryState: .retryPolicyNotSet)), change)
+            run.close(.timedOut, .workflowExecutionTimedOut(retryState: .retryPolicyNotSet), change)
         case .running, .failed:
             let failure = FunctionFailure(message: end.failure, error: end.result)
             run.chain.end(after: failure.encoded(), 0, change)
@@ -193,7 +181,7 @@ package struct SwiftPart: RunPart {
     }
 
     /// A new owner begins a new epoch. It may have other code than the one that did not match.
-    func changeOwner(_ change: Command.OwnerChange) -> Epoch {
+    func changeOwner(_ change: Command.OwnerChange) {
         guard let function = run.function else { invariantBroken("the run is one of a function") }
         run.swiftMemory.effects.append(
             .ownerChanged(run.id, oldOwner: function.owner, oldIncarnation: function.ownerIncarnation))
@@ -204,7 +192,6 @@ package struct SwiftPart: RunPart {
         run.state.function = FunctionState(function)
         run.trouble.clear()
         run.swiftMemory.effects.append(.execute(run.id))
-        return function.epoch
     }
 
     func stall(_ reason: String, _ change: borrowing Change) {

@@ -61,18 +61,14 @@ struct SwiftCommands {
             let (run, function) = try owned(new.run, new.epoch)
             guard function.owner == new.oldOwner else { throw .staleEpoch(current: function.epoch) }
             if new.newOwner == .none { throw .invalid("the run's new owner is none") }
-            engine.update(run, &change) { run, _ in
-                _ = run.swift.changeOwner(new)
-            }
+            engine.update(run, &change) { run, _ in run.swift.changeOwner(new) }
             return .ownerChanged(function.epoch)
         case .stall(let stall):
             let (run, function) = try owned(stall.run, stall.epoch)
             if stall.reason.isEmpty { throw .invalid("the reason of the stall is empty") }
             try change.limits.require(failure: stall.reason)
             guard function.stalled.isEmpty else { return .alreadyRecorded }
-            engine.update(run, &change) { run, change in
-                run.swift.stall(stall.reason, change)
-            }
+            engine.update(run, &change) { $0.swift.stall(stall.reason, $1) }
             return .stalled
         case .variablePut, .variableCompareAndSwap, .variableDelete, .settings, .execution:
             throw .invalid("the command is not one of a run")
@@ -118,9 +114,7 @@ struct SwiftCommands {
     ) throws(CommandRejection) -> HistoryEvent? {
         if let known = try function.known(record) { return known }
         try change.limits.check(record, of: function, stateByteCount: stateByteCount(beside: record))
-        engine.update(run, &change) { run, change in
-            run.swift.add(record, change)
-        }
+        engine.update(run, &change) { $0.swift.add(record, $1) }
         return nil
     }
 
@@ -153,11 +147,11 @@ extension ExecutionCommand.Start {
     fileprivate init(_ start: Command.Start, _ change: borrowing Change) {
         self.init(
             runID: change.makeRunID(start.workflowID, seed: change.rules.makesUniqueKeys ? start.seed : 0),
-            request: Temporal.StartWorkflowExecutionRequest(
-                workflowID: start.workflowID, workflowType: Temporal.WorkflowType(name: start.type),
-                taskQueue: Temporal.TaskQueue(name: Execution.functionQueue, kind: .normal), input: start.input.list,
-                identity: "node \(start.owner)", requestID: start.requestID),
-            function: FunctionState(
+            request: .init(
+                workflowID: start.workflowID, workflowType: .init(name: start.type),
+                taskQueue: .normal(Execution.functionQueue), input: start.input.list, identity: "node \(start.owner)",
+                requestID: start.requestID),
+            function: .init(
                 version: start.version, owner: start.owner, ownerIncarnation: start.ownerIncarnation, epoch: 1,
                 trace: start.trace?.description ?? ""))
     }

@@ -1,6 +1,5 @@
 import RaftoralModel
 import RaftoralBase
-import RaftoralTemporalMessages
 
 /// The incarnation of a node that owns a run.
 package struct RunOwner: Equatable, Sendable {

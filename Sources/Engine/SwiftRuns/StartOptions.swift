@@ -87,7 +87,7 @@ extension Execution {
 
     /// The arguments of its start after the first one.
     package var furtherArguments: [Payload] {
-        guard !isSwiftWorkflow, case .workflowExecutionStartedEventAttributes(let start)? = history.event(1)?.attributes
+        guard !isSwiftWorkflow, case .workflowExecutionStartedEventAttributes(let start)? = history[1]
         else { return [] }
         return (try? Temporal.Payloads(decoding: start.input))?.payloads.dropFirst().map { Payload($0) } ?? []
     }

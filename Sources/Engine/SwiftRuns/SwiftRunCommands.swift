@@ -1,8 +1,6 @@
-import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.Park: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.Park: AnyLevelCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -10,8 +8,7 @@ extension ExecutionCommand.Park: EngineCommand {
     }
 }
 
-extension ExecutionCommand.ReportTrouble: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.ReportTrouble: AnyLevelCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -19,9 +16,7 @@ extension ExecutionCommand.ReportTrouble: EngineCommand {
     }
 }
 
-extension ExecutionCommand.AdoptFunctions: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { .none }
+extension ExecutionCommand.AdoptFunctions: AnyLevelCommand, RunlessCommand {
     var isStoredAtOnce: Bool { true }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

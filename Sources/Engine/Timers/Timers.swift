@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -23,9 +22,7 @@ package struct TimerPart: RunPart {
         let due = deadline
         while let first = run.timerMemory.firstDeadline, first.milliseconds == due {
             let timer = run.timerMemory.remove(at: first.index)
-            run.record(
-                [.timerFiredEventAttributes(.init(timerID: timer.timerID, startedEventID: timer.startedEventID))],
-                &change)
+            run.record(.timerFired(timerID: timer.timerID, startedEventID: timer.startedEventID), &change)
         }
     }
 
@@ -37,15 +34,11 @@ package struct TimerPart: RunPart {
         _ change: borrowing Change
     ) {
         let startedID = run.append(
-            .timerStartedEventAttributes(
-                Temporal.TimerStartedEventAttributes(
-                    timerID: timer.timerID, startToFireTimeout: timer.startToFireTimeout,
-                    workflowTaskCompletedEventID: completedID)),
-            change, userMetadata: metadata)
-        add(
-            PendingTimer(
-                timerID: timer.timerID, startedEventID: startedID,
-                fireMilliseconds: change.now + timer.startToFireTimeout.milliseconds))
+            .timerStarted(
+                timerID: timer.timerID, startToFireTimeout: timer.startToFireTimeout,
+                workflowTaskCompletedEventID: completedID), change, userMetadata: metadata)
+        let fireMilliseconds = change.now + timer.startToFireTimeout.milliseconds
+        add(PendingTimer(timerID: timer.timerID, startedEventID: startedID, fireMilliseconds: fireMilliseconds))
     }
 
     func add(_ timer: PendingTimer) { run.timerMemory.append(timer) }
@@ -61,9 +54,7 @@ package struct TimerPart: RunPart {
             if startedID == 0 { startedID = timer.startedEventID }
         }
         run.append(
-            .timerCanceledEventAttributes(
-                Temporal.TimerCanceledEventAttributes(
-                    timerID: timerID, startedEventID: startedID, workflowTaskCompletedEventID: completedID)),
+            .timerCanceled(timerID: timerID, startedEventID: startedID, workflowTaskCompletedEventID: completedID),
             change)
     }
 
@@ -94,7 +85,7 @@ package struct TimerPart: RunPart {
 
 extension ExecutionState {
     /// Rebuilds the timers of a reset from an event before its point.
-    mutating func replayTimers(_ attributes: Temporal.HistoryEvent.Attributes, id: Int64, at milliseconds: Int64) {
+    mutating func replayTimers(_ attributes: EventAttributes, id: Int64, at milliseconds: Int64) {
         switch attributes {
         case .timerStartedEventAttributes(let timer):
             timers.append(

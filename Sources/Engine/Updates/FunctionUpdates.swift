@@ -12,42 +12,38 @@ extension UpdatePart {
             run.state.updates.removeLast()
             throw .invalid("the workflow's history has \(run.history.byteCount) bytes, and no space for the update")
         }
-        let index = run.state.updates.count - 1
+        let index = all.count - 1
         registerCallbacks(ofUpdateAt: index, change)
         run.state.updates[index].request = nil
         run.state.updates[index].acceptedEventID = run.history.nextEventID
         run.record(
-            [
-                .workflowExecutionUpdateAcceptedEventAttributes(
-                    .init(
-                        protocolInstanceID: updateID, acceptedRequestMessageID: updateID + "/request",
-                        acceptedRequestSequencingEventID: run.history.count, acceptedRequest: encoded))
-            ], &change)
+            .workflowExecutionUpdateAccepted(
+                protocolInstanceID: updateID, acceptedRequestMessageID: updateID + "/request",
+                acceptedRequestSequencingEventID: run.history.count, acceptedRequest: encoded), &change)
     }
 
     /// Completes the update that this record answers.
     func answerUpdate(_ answer: HistoryEvent, _ change: borrowing Change) {
         guard let updateID = run.function?.update(answeredBy: answer),
-            let index = run.state.updates.firstIndex(where: { $0.updateID == updateID })
+            let index = all.firstIndex(where: { $0.updateID == updateID })
         else { return }
         let outcome: Temporal.Outcome.Value =
             answer.failure.isEmpty
             ? .success((answer.value ?? .null).list)
             : .failure(FunctionFailure(message: answer.failure, error: answer.value).encoded())
         run.state.updates[index].completedEventID = run.append(
-            .workflowExecutionUpdateCompletedEventAttributes(
-                .init(
-                    meta: .init(updateID: updateID, identity: "raftoral"),
-                    outcome: Temporal.Outcome(value: outcome).encoded(),
-                    acceptedEventID: run.state.updates[index].acceptedEventID)), change)
-        run.callbacks.trigger(of: run.state.updates[index], change)
+            .workflowExecutionUpdateCompleted(
+                meta: .init(updateID: updateID, identity: "raftoral"),
+                outcome: Temporal.Outcome(value: outcome).encoded(), acceptedEventID: all[index].acceptedEventID),
+            change)
+        run.callbacks.trigger(of: all[index], change)
     }
 
     /// The callers of unread updates send them to the next run. It inherits the ids of the others like those of signals, so that a
     /// repeated call finds its way back here.
     func release(updates unread: Set<UTF8Key>, _ change: borrowing Change) {
-        for index in run.state.updates.indices {
-            let updateID = run.state.updates[index].updateID
+        for index in all.indices {
+            let updateID = all[index].updateID
             if unread.contains(UTF8Key(updateID)) {
                 run.state.updates[index].acceptedEventID = 0
             } else {
@@ -61,7 +57,7 @@ extension UpdatePart {
     /// Whether a run before this one has recently taken the update.
     package func inherits(update updateID: String, _ rules: Rules) -> Bool {
         run.signals.knows(Self.inheritedUpdatePrefix + updateID, rules)
-            && !run.state.updates.contains { $0.updateID.isExactly(updateID) }
+            && !all.contains { $0.updateID.isExactly(updateID) }
     }
 }
 

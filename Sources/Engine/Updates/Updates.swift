@@ -1,4 +1,6 @@
+import RaftoralBase
 import RaftoralEngineMessages
+import RaftoralProtobuf
 import RaftoralTemporalMessages
 
 extension Execution { package var updates: UpdatePart { UpdatePart(run: self) } }
@@ -31,17 +33,12 @@ package struct UpdatePart: RunPart {
         var request = asked.request ?? Temporal.Request()
         request.links = request.links.without(linksOf: request.completionCallbacks, change.rules)
         let updateID = request.meta?.updateID ?? ""
-        if let index = updateIndex(of: updateID, change.rules),
-            run.isRunning || run.state.updates[index].acceptedEventID > 0
-        {
+        if let index = updateIndex(of: updateID, change.rules), run.isRunning || all[index].acceptedEventID > 0 {
             if !request.completionCallbacks.isEmpty { try attach(request, toUpdateAt: index, change) }
             return
         }
         try requireRoom(for: request)
-        run.state.updates.append(
-            WorkflowUpdate(
-                updateID: updateID, admittedIndex: change.index, request: request,
-                nexusContext: request.propagatedNexusSerializationContext))
+        run.state.updates.append(WorkflowUpdate(request, admittedIndex: change.index))
         if run.isSwiftWorkflow || !change.rules.discardsTasksSafely { run.endBackoff(change) }
         if run.isSwiftWorkflow { return try accept(request, updateID, &change) }
         // A first task that is due has to stay, whatever becomes of the update.
@@ -57,13 +54,13 @@ package struct UpdatePart: RunPart {
         }
         // Updates that a Swift workflow does not ask for must not keep out the one that it waits for.
         guard
-            run.state.updates.count(where: { $0.completedEventID == 0 }) < Self.openUpdateCountMax
+            all.count(where: { $0.completedEventID == 0 }) < Self.openUpdateCountMax
                 || run.function?.waits(forUpdate: FunctionUpdate(request.encoded()).name) == true
         else {
             throw .exhausted(
                 "limit on number of concurrent in-flight updates has been reached (\(Self.openUpdateCountMax))")
         }
-        guard run.state.updates.count < Self.updateCountMax else {
+        guard all.count < Self.updateCountMax else {
             throw .precondition("limit on number of total updates has been reached (\(Self.updateCountMax))")
         }
         // The waiting updates travel with the first event, at least.
@@ -79,26 +76,26 @@ package struct UpdatePart: RunPart {
 
     /// The open ones are the last ones.
     private func updateIndex(of updateID: String, _ rules: Rules) -> Int? {
-        run.state.updates.indices.last { rules.isSame(run.state.updates[$0].updateID, updateID) }
+        all.indices.last { rules.isSame(all[$0].updateID, updateID) }
     }
 
     /// A run that has ended knows those that were completed.
     func knows(_ updateID: String, _ rules: Rules) -> Bool {
-        updateIndex(of: updateID, rules).map { run.isRunning || run.state.updates[$0].completedEventID > 0 } ?? false
+        updateIndex(of: updateID, rules).map { run.isRunning || all[$0].completedEventID > 0 } ?? false
     }
 
     /// The updates that travel with a started task. An entry hands out a task after all else that it does.
     func delivered(with task: PendingWorkflowTask) -> [WorkflowUpdate] {
-        let waiting = run.state.updates.filter { $0.phase == .admitted && $0.admittedIndex <= task.startedIndex }
+        let waiting = all.filter { $0.phase == .admitted && $0.admittedIndex <= task.startedIndex }
         guard let suspect = waiting.first(where: \.isSuspect) else { return waiting }
         // The updates of a reset are in the history, so the worker sees them in any case.
         return waiting.filter { $0.admittedEventID > 0 } + [suspect]
     }
 
     /// An update waits to be accepted.
-    var areWaiting: Bool { run.state.updates.contains { $0.phase == .admitted } }
+    var areWaiting: Bool { all.contains { $0.phase == .admitted } }
 
-    var waitingByteCount: Int { run.state.updates.reduce(0) { $0 + ($1.request?.byteCount ?? 0) } }
+    var waitingByteCount: Int { all.reduce(0) { $0 + ($1.request?.byteCount ?? 0) } }
 
     /// The task has failed in a way that may pass. True: that has happened so often that its updates may be the cause.
     ///
@@ -109,7 +106,7 @@ package struct UpdatePart: RunPart {
         for update in delivered(with: task) where update.admittedEventID == 0 {
             guard let index = updateIndex(of: update.updateID, change.rules) else { continue }
             run.state.updates[index].failedTaskCount += 1
-            if run.state.updates[index].failedTaskCount >= Self.failedTaskCountMax { isRepeated = true }
+            if all[index].failedTaskCount >= Self.failedTaskCountMax { isRepeated = true }
         }
         return isRepeated
     }
@@ -145,15 +142,13 @@ package struct UpdatePart: RunPart {
     // MARK: - Answers of workers
 
     func problem(in messages: [Temporal.Message], _ commands: [Temporal.Command], _ rules: Rules) -> CommandProblem? {
-        func bad(_ reason: String) -> CommandProblem {
-            CommandProblem(cause: .badUpdateWorkflowExecutionMessage, reason: reason)
-        }
+        func bad(_ reason: String) -> CommandProblem { CommandProblem(.badUpdateWorkflowExecutionMessage, reason) }
         var (accepted, answered) = (Set<Int>(), Set<Int>())
         for message in messages {
-            guard let answer = UpdateAnswer(message) else { return bad("message '\(message.id)' cannot be read") }
+            guard let answer = try? UpdateAnswer(message) else { return bad("message '\(message.id)' cannot be read") }
             let id = message.protocolInstanceID
             let index = updateIndex(of: id, rules) ?? -1
-            let update = index < 0 ? nil : run.state.updates[index]
+            let update = index < 0 ? nil : all[index]
             // A second outcome would be stored, too.
             if rules.boundsState, answered.contains(index) { return bad("update '\(id)' has its outcome already") }
             switch answer {
@@ -186,7 +181,7 @@ package struct UpdatePart: RunPart {
     }
 
     func apply(_ message: Temporal.Message, _ change: inout Change) {
-        guard let answer = UpdateAnswer(message),
+        guard let answer = try? UpdateAnswer(message),
             let index = updateIndex(of: message.protocolInstanceID, change.rules)
         else { return }
         // A run that has ended takes no more events.
@@ -194,7 +189,7 @@ package struct UpdatePart: RunPart {
         switch answer {
         case .acceptance(let acceptance):
             // After a reset the history has the request already.
-            let asked = run.state.updates[index].admittedEventID > 0 ? nil : run.state.updates[index].request
+            let asked = all[index].admittedEventID > 0 ? nil : all[index].request
             let accepted = Temporal.WorkflowExecutionUpdateAcceptedEventAttributes(
                 protocolInstanceID: message.protocolInstanceID,
                 acceptedRequestMessageID: acceptance.acceptedRequestMessageID,
@@ -206,11 +201,10 @@ package struct UpdatePart: RunPart {
             run.state.updates[index].request = nil
         case .response(let response):
             run.state.updates[index].completedEventID = run.append(
-                .workflowExecutionUpdateCompletedEventAttributes(
-                    Temporal.WorkflowExecutionUpdateCompletedEventAttributes(
-                        meta: response.meta, outcome: response.outcome,
-                        acceptedEventID: run.state.updates[index].acceptedEventID)), change)
-            run.callbacks.trigger(of: run.state.updates[index], change)
+                .workflowExecutionUpdateCompleted(
+                    meta: response.meta, outcome: response.outcome, acceptedEventID: all[index].acceptedEventID), change
+            )
+            run.callbacks.trigger(of: all[index], change)
         case .rejection(let rejection): reject(index, rejection.failure, &change)
         }
     }
@@ -228,13 +222,10 @@ package struct UpdatePart: RunPart {
         let failure = Temporal.Failure(
             message:
                 "Workflow Update is rejected because it wasn't processed by worker. Probably, Workflow Update is not supported by the worker.",
-            source: "Server",
-            failureInfo: .applicationFailureInfo(
-                Temporal.ApplicationFailureInfo(type: "UnprocessedUpdate", nonRetryable: true)))
+            source: "Server", failureInfo: .applicationFailureInfo(.init(type: "UnprocessedUpdate", nonRetryable: true))
+        )
         for id in updateIDs {
-            guard let index = updateIndex(of: id, change.rules), run.state.updates[index].acceptedEventID == 0 else {
-                continue
-            }
+            guard let index = updateIndex(of: id, change.rules), all[index].acceptedEventID == 0 else { continue }
             reject(index, failure.encoded(), &change)
         }
     }
@@ -243,7 +234,7 @@ package struct UpdatePart: RunPart {
 
     /// The callbacks of the updates that no worker has accepted yet.
     var unacceptedCallbacks: [Temporal.Callback] {
-        run.state.updates.flatMap { update in
+        all.flatMap { update in
             (update.request?.completionCallbacks ?? []) + update.attachedRequests.flatMap(\.completionCallbacks)
         }
     }
@@ -252,7 +243,7 @@ package struct UpdatePart: RunPart {
     func attach(
         _ request: Temporal.Request, toUpdateAt index: Int, _ change: borrowing Change
     ) throws(ExecutionRejection) {
-        let update = run.state.updates[index]
+        let update = all[index]
         let waiting = update.attachedRequests + [update.request].compactMap { $0 }
         guard run.isRunning, update.completedEventID == 0, !run.callbacks.hasCallbacks(of: request),
             !waiting.contains(where: { $0.requestID.isExactly(request.requestID) })
@@ -265,10 +256,8 @@ package struct UpdatePart: RunPart {
 
     /// Precondition: the update still has its request.
     func registerCallbacks(ofUpdateAt index: Int, _ change: borrowing Change) {
-        if let request = run.state.updates[index].request { run.callbacks.registerCallbacks(of: request, change) }
-        for request in run.state.updates[index].attachedRequests {
-            run.callbacks.registerCallbacks(of: request, change)
-        }
+        if let request = all[index].request { run.callbacks.registerCallbacks(of: request, change) }
+        for request in all[index].attachedRequests { run.callbacks.registerCallbacks(of: request, change) }
         run.state.updates[index].attachedRequests = []
     }
 
@@ -283,12 +272,8 @@ package struct UpdatePart: RunPart {
         guard let request = try? Temporal.Request(decoding: bytes), let updateID = request.meta?.updateID,
             !knows(updateID, change.rules)
         else { return }
-        let eventID = run.append(
-            .workflowExecutionUpdateAdmittedEventAttributes(.init(request: bytes, origin: .reapply)), change)
-        run.state.updates.append(
-            WorkflowUpdate(
-                updateID: updateID, request: request, admittedEventID: eventID,
-                nexusContext: request.propagatedNexusSerializationContext))
+        let eventID = run.append(.workflowExecutionUpdateAdmitted(request: bytes, origin: .reapply), change)
+        run.state.updates.append(WorkflowUpdate(request, admittedEventID: eventID))
     }
 }
 
@@ -305,9 +290,7 @@ extension ExecutionCommand.Start {
                 "the start and the update of workflow '\(request.workflowID)' have \(byteCount) bytes together, and may "
                     + "have \(room): shorten their inputs")
         }
-        if let reason = Validation.callbacks(request.completionCallbacks + asked.completionCallbacks) {
-            throw .invalid(reason)
-        }
+        try Validation.refuse(for: Validation.callbacks(request.completionCallbacks + asked.completionCallbacks))
     }
 }
 
@@ -328,15 +311,14 @@ public enum UpdateStage: Equatable, Sendable {
 extension UpdatePart {
     /// The event that `stage` reads; 0: none.
     package func outcomeEventID(ofUpdate updateID: String, _ rules: Rules) -> Int64 {
-        updateIndex(of: updateID, rules).map { run.state.updates[$0].completedEventID } ?? 0
+        updateIndex(of: updateID, rules).map { all[$0].completedEventID } ?? 0
     }
 
     package func stage(ofUpdate updateID: String, _ rules: Rules) -> UpdateStage {
-        guard let update = updateIndex(of: updateID, rules).map({ run.state.updates[$0] }) else { return .unknown }
+        guard let update = updateIndex(of: updateID, rules).map({ all[$0] }) else { return .unknown }
         if update.completedEventID > 0 {
             guard run.history.has(update.completedEventID),
-                case .workflowExecutionUpdateCompletedEventAttributes(let end)? =
-                    run.history.event(update.completedEventID)?.attributes
+                case .workflowExecutionUpdateCompletedEventAttributes(let end)? = run.history[update.completedEventID]
             else { return .unknown }
             return .completed(end.outcome)
         }
@@ -347,7 +329,7 @@ extension UpdatePart {
 
     /// Names the Nexus operation that has asked for the update, so that SDKs can decode its outcome.
     package func nexusContext(ofUpdate updateID: String, _ rules: Rules) -> [UInt8] {
-        updateIndex(of: updateID, rules).map { run.state.updates[$0].nexusContext } ?? []
+        updateIndex(of: updateID, rules).map { all[$0].nexusContext } ?? []
     }
 }
 
@@ -357,8 +339,7 @@ extension Temporal.Failure {
         Self(
             message: "Workflow Update failed because the Workflow completed before the Update completed.",
             source: "Server",
-            failureInfo: .applicationFailureInfo(
-                Temporal.ApplicationFailureInfo(type: "AcceptedUpdateCompletedWorkflow", nonRetryable: true)))
+            failureInfo: .applicationFailureInfo(.init(type: "AcceptedUpdateCompletedWorkflow", nonRetryable: true)))
     }
 }
 
@@ -372,6 +353,12 @@ extension WorkflowUpdate {
         case admitted
         case accepted
         case completed
+    }
+
+    fileprivate init(_ request: Temporal.Request?, admittedIndex: LogIndex = 0, admittedEventID: Int64 = 0) {
+        self.init(
+            updateID: request?.meta?.updateID ?? "", admittedIndex: admittedIndex, request: request,
+            admittedEventID: admittedEventID, nexusContext: request?.propagatedNexusSerializationContext ?? [])
     }
 
     /// The phase in a running run. An ended run has dropped the requests.
@@ -388,19 +375,13 @@ enum UpdateAnswer {
     case response(Temporal.Response)
     case rejection(Temporal.Rejection)
 
-    init?(_ message: Temporal.Message) {
+    init?(_ message: Temporal.Message) throws(DecodingFailure) {
         guard let body = message.body else { return nil }
         let type = body.typeUrl.split(separator: "/").last ?? ""
         switch type {
-        case "temporal.api.update.v1.Acceptance":
-            guard let acceptance = try? Temporal.Acceptance(decoding: body.value) else { return nil }
-            self = .acceptance(acceptance)
-        case "temporal.api.update.v1.Response":
-            guard let response = try? Temporal.Response(decoding: body.value) else { return nil }
-            self = .response(response)
-        case "temporal.api.update.v1.Rejection":
-            guard let rejection = try? Temporal.Rejection(decoding: body.value) else { return nil }
-            self = .rejection(rejection)
+        case "temporal.api.update.v1.Acceptance": self = .acceptance(try .init(decoding: body.value))
+        case "temporal.api.update.v1.Response": self = .response(try .init(decoding: body.value))
+        case "temporal.api.update.v1.Rejection": self = .rejection(try .init(decoding: body.value))
         default: return nil
         }
     }
@@ -412,14 +393,11 @@ extension ExecutionState {
     var updateCount: Int { updates.count }
 
     /// Rebuilds the updates of a reset from an event before its point.
-    mutating func replayUpdates(_ attributes: Temporal.HistoryEvent.Attributes, id: Int64) {
+    mutating func replayUpdates(_ attributes: EventAttributes, id: Int64) {
         switch attributes {
         case .workflowExecutionUpdateAdmittedEventAttributes(let admitted):
             let request = try? Temporal.Request(decoding: admitted.request)
-            updates.append(
-                WorkflowUpdate(
-                    updateID: request?.meta?.updateID ?? "", request: request, admittedEventID: id,
-                    nexusContext: request?.propagatedNexusSerializationContext ?? []))
+            updates.append(WorkflowUpdate(request, admittedEventID: id))
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted):
             let request =
                 updates.last { $0.updateID == accepted.protocolInstanceID }?.request
@@ -434,6 +412,20 @@ extension ExecutionState {
                 updates[index].completedEventID = id
             }
         default: return
+        }
+    }
+}
+
+extension ExecutionCommand.Update: AnyLevelCommand {
+    var runTarget: Target { Target(request.workflowExecution) }
+    var expectedTasks: ExpectedTasks { .workflowTask(of: request.workflowExecution) }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let run = try engine.find(request.workflowExecution, chain: request.firstExecutionRunID)
+        if !run.updates.knows(request.request?.meta?.updateID ?? "", engine.rules) { try engine.requireSpace(change) }
+        return try engine.update(run, &change) { run, change throws(ExecutionRejection) in
+            try run.updates.admit(request, &change)
+            return .updating(run.id.index)
         }
     }
 }

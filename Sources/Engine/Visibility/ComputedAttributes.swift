@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralTemporalMessages
 
 // Search attributes that follow from the state of a run. They are not stored, so no other run inherits them.
@@ -41,11 +40,11 @@ extension Temporal.Payload {
         self.init(json: json + [UInt8(ascii: "]")], type: "KeywordList")
     }
 
-    private init(json: [UInt8], type: String) {
+    init(json: [UInt8], type: String) {
         self.init(metadata: ["encoding": Array("json/plain".utf8), "type": Array(type.utf8)], data: json)
     }
 
-    /// RFC 8259 §7.
+    /// RFC 8259 7.
     private static func quoted(_ text: String) -> [UInt8] {
         let escaped = text.utf8.flatMap { byte -> [UInt8] in
             if byte < 0x20 { return Array("\\u00\(byte < 16 ? "0" : "")\(String(byte, radix: 16))".utf8) }

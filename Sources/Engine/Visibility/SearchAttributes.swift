@@ -91,27 +91,15 @@ extension Temporal.IndexedValueType {
 
     /// SDKs write `KeywordList` or `INDEXED_VALUE_TYPE_KEYWORD_LIST`.
     fileprivate init?(name: String) {
-        if let type = Self.named.first(where: { $0.name == name }) {
+        if let type = Self.named.first(where: { $0.title == name }) {
             self = type
             return
         }
         let letters = name.lowercased().filter { $0 != "_" }
         let short = letters.hasPrefix("indexedvaluetype") ? String(letters.dropFirst(16)) : letters
-        guard let type = Self.named.first(where: { $0.name?.lowercased() == short })
-        else { return nil }
+        guard let type = Self.named.first(where: { $0.title.lowercased() == short }) else { return nil }
         self = type
     }
 
-    public var name: String? {
-        switch self {
-        case .text: "Text"
-        case .keyword: "Keyword"
-        case .int: "Int"
-        case .double: "Double"
-        case .bool: "Bool"
-        case .datetime: "Datetime"
-        case .keywordList: "KeywordList"
-        case .unspecified, .unrecognized: nil
-        }
-    }
+    public var name: String? { Self.named.contains(self) ? title : nil }
 }

@@ -5,6 +5,8 @@ import RaftoralTemporalMessages
 struct CommandProblem {
     let cause: Temporal.WorkflowTaskFailedCause
     let reason: String
+
+    init(_ cause: Temporal.WorkflowTaskFailedCause, _ reason: String) { (self.cause, self.reason) = (cause, reason) }
 }
 
 /// The ids of a run's open activities or timers as the commands of one task would leave them.
@@ -51,8 +53,7 @@ extension WorkerCommands {
         var hasOperations = false
         for (position, command) in commands.enumerated() {
             if command.isClosing, position < commands.count - 1 {
-                return CommandProblem(
-                    cause: .unhandledCommand, reason: "a command that ends the workflow has to be the last one")
+                return CommandProblem(.unhandledCommand, "a command that ends the workflow has to be the last one")
             }
             // Swift workflows have limits of their own.
             if !run.isSwiftWorkflow,
@@ -67,33 +68,31 @@ extension WorkerCommands {
                 addedByteCount += activity.optionByteCount
             case .startTimerCommandAttributes(let timer):
                 guard !timer.timerID.isEmpty, timer.startToFireTimeout != nil else {
-                    return CommandProblem(cause: .badStartTimerAttributes, reason: "the timer has no id or no time")
+                    return CommandProblem(.badStartTimerAttributes, "the timer has no id or no time")
                 }
                 guard timers.count < TimerPart.openTimerCountMax else {
                     return CommandProblem(
-                        cause: .badStartTimerAttributes,
-                        reason: "\(timers.count) timers are open; at most \(TimerPart.openTimerCountMax) may be")
+                        .badStartTimerAttributes,
+                        "\(timers.count) timers are open; at most \(TimerPart.openTimerCountMax) may be")
                 }
                 // A timer that has fired unseen may still be cancelled, so its id is taken.
                 let isUnseen =
                     rules.comparesBytes && !timers.wasChanged(timer.timerID)
                     && run.timers.hasFired(timer.timerID, rules)
                 guard !timers.contains(timer.timerID), !isUnseen else {
-                    return CommandProblem(
-                        cause: .startTimerDuplicateID, reason: "the workflow has a timer '\(timer.timerID)' already")
+                    return CommandProblem(.startTimerDuplicateID, "the workflow has a timer '\(timer.timerID)' already")
                 }
                 timers.set(timer.timerID, isOpen: true)
             case .cancelTimerCommandAttributes(let cancel):
                 guard timers.contains(cancel.timerID) || run.timers.hasFired(cancel.timerID, rules) else {
-                    return CommandProblem(
-                        cause: .badCancelTimerAttributes, reason: "the workflow has no timer '\(cancel.timerID)'")
+                    return CommandProblem(.badCancelTimerAttributes, "the workflow has no timer '\(cancel.timerID)'")
                 }
                 timers.set(cancel.timerID, isOpen: false)
             case .requestCancelActivityTaskCommandAttributes(let cancel):
                 guard run.activities.isCancellable(cancel.scheduledEventID, schedulesMore: activities.count > 0) else {
                     return CommandProblem(
-                        cause: .badRequestCancelActivityAttributes,
-                        reason: "the workflow has no activity with event \(cancel.scheduledEventID)")
+                        .badRequestCancelActivityAttributes,
+                        "the workflow has no activity with event \(cancel.scheduledEventID)")
                 }
             case .startChildWorkflowExecutionCommandAttributes(let child):
                 if let problem = run.children.problem(in: child, openCount: childCount) { return problem }
@@ -107,25 +106,22 @@ extension WorkerCommands {
                 if let problem = run.outbox.problem(in: cancel, openCount: messageCount) { return problem }
                 messageCount += 1
             case .recordMarkerCommandAttributes(let marker) where marker.markerName.isEmpty:
-                return CommandProblem(cause: .badRecordMarkerAttributes, reason: "the marker has no name")
+                return CommandProblem(.badRecordMarkerAttributes, "the marker has no name")
             case .failWorkflowExecutionCommandAttributes(let failure) where failure.failure.isEmpty:
-                return CommandProblem(
-                    cause: .badFailWorkflowExecutionAttributes, reason: "the command has no failure")
+                return CommandProblem(.badFailWorkflowExecutionAttributes, "the command has no failure")
             case .scheduleNexusOperationCommandAttributes where rules.hasNexus,
                 .requestCancelNexusOperationCommandAttributes where rules.hasNexus:
                 hasOperations = true
             case nil, .scheduleNexusOperationCommandAttributes, .requestCancelNexusOperationCommandAttributes:
-                return CommandProblem(
-                    cause: .featureDisabled, reason: "commands of type \(command.commandType) are not supported yet")
+                return CommandProblem(.featureDisabled, "commands of type \(command.commandType) are not supported yet")
             default: break
             }
         }
         if hasOperations, let problem = run.operations.problem(inOperationsOf: commands, change) { return problem }
         guard run.hasRoom(for: addedByteCount, change) else {
             return CommandProblem(
-                cause: .payloadsTooLarge,
-                reason:
-                    "the open activities and messages of the workflow would take \(run.openByteCount + addedByteCount) bytes; "
+                .payloadsTooLarge,
+                "the open activities and messages of the workflow would take \(run.openByteCount + addedByteCount) bytes; "
                     + "at most \(Execution.openByteCountMax) are allowed: wait for some of them first")
         }
         return problem(inUpsertsOf: commands, rules)
@@ -141,9 +137,8 @@ extension WorkerCommands {
             case .continueAsNewWorkflowExecutionCommandAttributes(let next): next.searchAttributes
             default: nil
             }
-        return attributes?.problem(run.attributeTypes, present: run.request.searchAttributes).map {
-            CommandProblem(cause: .badSearchAttributes, reason: $0)
-        }
+        let reason = attributes?.problem(run.attributeTypes, present: run.request.searchAttributes)
+        return Validation.bad(.badSearchAttributes, reason)
     }
 
     /// The memo and the search attributes must not grow beyond what a list can show.
@@ -164,10 +159,8 @@ extension WorkerCommands {
         if rules.checksSearchAttributes,
             let reason = after.searchAttributes?.sizeProblem(present: run.request.searchAttributes)
         {
-            return CommandProblem(cause: .badSearchAttributes, reason: reason)
+            return CommandProblem(.badSearchAttributes, reason)
         }
-        return Validation.payload(after.listedByteCount, "Memo").map {
-            CommandProblem(cause: .badModifyWorkflowPropertiesAttributes, reason: $0)
-        }
+        return Validation.bad(.badModifyWorkflowPropertiesAttributes, Validation.payload(after.listedByteCount, "Memo"))
     }
 }

@@ -39,26 +39,22 @@ struct WorkerCommands {
         case .cancelTimerCommandAttributes(let cancel): run.timers.cancel(cancel.timerID, completedID, change)
         case .recordMarkerCommandAttributes(let marker):
             run.append(
-                .markerRecordedEventAttributes(
-                    Temporal.MarkerRecordedEventAttributes(
-                        markerName: marker.markerName, details: marker.details,
-                        workflowTaskCompletedEventID: completedID, header: marker.header, failure: marker.failure)),
-                change, userMetadata: metadata)
+                .markerRecorded(
+                    markerName: marker.markerName, details: marker.details, workflowTaskCompletedEventID: completedID,
+                    header: marker.header, failure: marker.failure), change, userMetadata: metadata)
         case .upsertWorkflowSearchAttributesCommandAttributes(var upsert):
             upsert.searchAttributes?.clean(run.attributeTypes, change.rules, keepsNulls: true)
             run.append(
-                .upsertWorkflowSearchAttributesEventAttributes(
-                    Temporal.UpsertWorkflowSearchAttributesEventAttributes(
-                        workflowTaskCompletedEventID: completedID, searchAttributes: upsert.searchAttributes)),
-                change, userMetadata: metadata)
+                .upsertWorkflowSearchAttributes(
+                    workflowTaskCompletedEventID: completedID, searchAttributes: upsert.searchAttributes), change,
+                userMetadata: metadata)
             run.state.request.merge(upsert.searchAttributes?.indexedFields ?? [:])
             outcome.changesRequest = true
         case .modifyWorkflowPropertiesCommandAttributes(let modify):
             run.append(
-                .workflowPropertiesModifiedEventAttributes(
-                    Temporal.WorkflowPropertiesModifiedEventAttributes(
-                        workflowTaskCompletedEventID: completedID, upsertedMemo: modify.upsertedMemo)),
-                change, userMetadata: metadata)
+                .workflowPropertiesModified(
+                    workflowTaskCompletedEventID: completedID, upsertedMemo: modify.upsertedMemo), change,
+                userMetadata: metadata)
             run.state.request.merge(memo: modify.upsertedMemo?.fields ?? [:])
             outcome.changesRequest = true
         default: end(command, completedID, change)
@@ -76,9 +72,7 @@ struct WorkerCommands {
         case .cancelWorkflowExecutionCommandAttributes(let cancel):
             run.close(
                 .canceled,
-                .workflowExecutionCanceledEventAttributes(
-                    Temporal.WorkflowExecutionCanceledEventAttributes(
-                        workflowTaskCompletedEventID: completedID, details: cancel.details)), change)
+                .workflowExecutionCanceled(workflowTaskCompletedEventID: completedID, details: cancel.details), change)
         default: break
         }
     }
@@ -124,6 +118,6 @@ extension Temporal.Command {
     }
 }
 
-extension Temporal.HistoryEvent.Attributes {
+extension EventAttributes {
     var firedTimerID: String? { if case .timerFiredEventAttributes(let fired) = self { fired.timerID } else { nil } }
 }

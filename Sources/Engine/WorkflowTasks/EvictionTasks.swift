@@ -8,10 +8,10 @@ extension WorkflowTaskPart {
         // The SDKs on the Rust core pass over events that they have seen, so these ids are beyond those of any history.
         let scheduledID: Int64 = 1_000_000_000
         let type = Temporal.WorkflowType(name: "raftoral-evict-after-restore")
-        let queue = Temporal.TaskQueue(name: run.request.taskQueue?.name ?? "", kind: .normal)
+        let queue = Temporal.TaskQueue(name: run.request.taskQueue.name, kind: .normal)
         let time = Temporal.Timestamp(milliseconds: run.state.startedMilliseconds)
         var history: [UInt8] = []
-        func add(_ id: Int64, _ attributes: Temporal.HistoryEvent.Attributes) {
+        func add(_ id: Int64, _ attributes: EventAttributes) {
             EventLog.append(
                 .init(eventID: id, eventTime: time, eventType: attributes.eventType, attributes: attributes),
                 to: &history)
@@ -21,13 +21,12 @@ extension WorkflowTaskPart {
             workflowTaskTimeout: .init(milliseconds: Self.workflowTaskTimeoutDefault),
             originalExecutionRunID: run.state.runID, firstExecutionRunID: run.state.firstRunID, attempt: 1)
         add(1, .workflowExecutionStartedEventAttributes(start))
-        add(scheduledID, .workflowTaskScheduledEventAttributes(.init(taskQueue: queue, attempt: 1)))
-        add(scheduledID + 1, .workflowTaskStartedEventAttributes(.init(scheduledEventID: scheduledID)))
+        add(scheduledID, .workflowTaskScheduled(taskQueue: queue, attempt: 1))
+        add(scheduledID + 1, .workflowTaskStarted(scheduledEventID: scheduledID))
         // SDKs report only the failure of a first attempt.
-        return Temporal.PollWorkflowTaskQueueResponse(
+        return .init(
             taskToken: token, workflowExecution: run.execution, workflowType: type, startedEventID: scheduledID + 1,
-            attempt: 1,
-            history: history, workflowExecutionTaskQueue: queue, scheduledTime: time, startedTime: time)
+            attempt: 1, history: history, workflowExecutionTaskQueue: queue, scheduledTime: time, startedTime: time)
     }
 
     /// Whether the worker with this sticky queue has completed the last workflow task, by an entry after `index`.

@@ -31,12 +31,10 @@ extension WorkflowTaskPart {
         return Temporal.PollWorkflowTaskQueueResponse(
             taskToken: token.encoded(), workflowExecution: run.execution, workflowType: run.request.workflowType,
             previousStartedEventID: run.state.previousStartedEventID, startedEventID: run.visibleEventCount,
-            attempt: task.attempt,
-            history: page.events, nextPageToken: run.position(page.next),
-            workflowExecutionTaskQueue: Temporal.TaskQueue(name: run.request.taskQueue?.name ?? "", kind: .normal),
-            scheduledTime: Temporal.Timestamp(milliseconds: task.scheduledMilliseconds),
-            startedTime: Temporal.Timestamp(milliseconds: task.startedMilliseconds), queries: queries,
-            messages: messages)
+            attempt: task.attempt, history: page.events, nextPageToken: run.position(page.next),
+            workflowExecutionTaskQueue: .normal(run.request.taskQueue.name),
+            scheduledTime: .init(milliseconds: task.scheduledMilliseconds),
+            startedTime: .init(milliseconds: task.startedMilliseconds), queries: queries, messages: messages)
     }
 
     /// The answer for a worker that only evaluates a query, on the state after the last workflow task.
@@ -44,11 +42,11 @@ extension WorkflowTaskPart {
         token: [UInt8], query: [UInt8], hasCache: Bool
     ) -> Temporal.PollWorkflowTaskQueueResponse {
         let page: (events: [UInt8], next: Int64?) = hasCache ? ([], nil) : run.page(from: 1, beside: query.count)
-        return Temporal.PollWorkflowTaskQueueResponse(
+        return .init(
             taskToken: token, workflowExecution: run.execution, workflowType: run.request.workflowType,
             previousStartedEventID: run.state.previousStartedEventID, attempt: 1, history: page.events,
             nextPageToken: run.position(page.next), query: query,
-            workflowExecutionTaskQueue: Temporal.TaskQueue(name: run.request.taskQueue?.name ?? "", kind: .normal))
+            workflowExecutionTaskQueue: .normal(run.request.taskQueue.name))
     }
 }
 

@@ -1,8 +1,6 @@
-import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.StartWorkflowTask: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.StartWorkflowTask: AnyLevelCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -12,8 +10,7 @@ extension ExecutionCommand.StartWorkflowTask: EngineCommand {
     }
 }
 
-extension ExecutionCommand.ReturnWorkflowTask: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.ReturnWorkflowTask: AnyLevelCommand {
     var runTarget: Target { .own(token.run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -23,8 +20,7 @@ extension ExecutionCommand.ReturnWorkflowTask: EngineCommand {
     }
 }
 
-extension ExecutionCommand.ReclaimTask: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.ReclaimTask: AnyLevelCommand {
     var runTarget: Target { .own(token.run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -34,8 +30,7 @@ extension ExecutionCommand.ReclaimTask: EngineCommand {
     }
 }
 
-extension ExecutionCommand.CompleteWorkflowTask: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.CompleteWorkflowTask: AnyLevelCommand {
     var runTarget: Target { .task(token.run) }
     var expectedTasks: ExpectedTasks { .activities(of: token.run, commands: request.commands) }
 
@@ -47,10 +42,7 @@ extension ExecutionCommand.CompleteWorkflowTask: EngineCommand {
             case .signalExternalWorkflowExecutionCommandAttributes(let signal): messages.append(.signal(signal))
             case .requestCancelExternalWorkflowExecutionCommandAttributes(let cancel):
                 messages.append(.cancel(cancel))
-            case .completeWorkflowExecutionCommandAttributes, .failWorkflowExecutionCommandAttributes,
-                .cancelWorkflowExecutionCommandAttributes, .continueAsNewWorkflowExecutionCommandAttributes:
-                isEnd = true
-            default: continue
+            default: if command.isClosing { isEnd = true }
             }
         }
         return run.outbox.receivers(of: messages) + (isEnd ? run.outbox.receiversOfEnd : [])
@@ -67,8 +59,7 @@ extension ExecutionCommand.CompleteWorkflowTask: EngineCommand {
     }
 }
 
-extension ExecutionCommand.FailWorkflowTask: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.FailWorkflowTask: AnyLevelCommand {
     var runTarget: Target { .task(token.run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -78,8 +69,7 @@ extension ExecutionCommand.FailWorkflowTask: EngineCommand {
     }
 }
 
-extension ExecutionCommand.AnnounceQuery: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.AnnounceQuery: AnyLevelCommand {
     var runTarget: Target { .own(run) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -87,8 +77,7 @@ extension ExecutionCommand.AnnounceQuery: EngineCommand {
     }
 }
 
-extension ExecutionCommand.ResetStickyQueue: EngineCommand {
-    static let requiredLevel = Rules.anyLevel
+extension ExecutionCommand.ResetStickyQueue: AnyLevelCommand {
     var runTarget: Target { Target(execution) }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

@@ -41,14 +41,15 @@ extension WorkflowTaskPart {
         // A worker that does the same again is left to its timeout, which grows.
         if !run.updates.abort(of: task, &change), task.attempt > 1 { throw .invalid(reason) }
         run.trouble.note(Trouble(cause: problem.cause, message: problem.reason), of: task, change)
-        fail(task, problem.cause, serverFailure(reason), identity: identity, &change)
+        fail(task, problem.cause, Temporal.Failure.ofRefusedTask(reason).encoded(), identity: identity, &change)
         return .refused(.invalid(reason))
     }
 
     /// The worker would end the run without having seen all of its events.
     func refuseEnd(_ task: PendingWorkflowTask, identity: String, _ change: inout Change) -> ExecutionResult {
         spoilTask(count: Self.spoiltTaskCountMax, change)
-        fail(task, .unhandledCommand, serverFailure("UnhandledCommand"), identity: identity, &change)
+        let failure = Temporal.Failure.ofRefusedTask("UnhandledCommand").encoded()
+        fail(task, .unhandledCommand, failure, identity: identity, &change)
         return .refused(.invalid("UnhandledCommand"))
     }
 
@@ -56,7 +57,7 @@ extension WorkflowTaskPart {
     func interrupt(_ change: inout Change) {
         guard let task = run.state.workflowTask else { return }
         spoilTask(count: 1, change)
-        let failure = serverFailure("too many events came while the task was out")
+        let failure = Temporal.Failure.ofRefusedTask("too many events came while the task was out").encoded()
         fail(task, .forceCloseCommand, failure, identity: task.identity, &change)
     }
 
@@ -65,21 +66,14 @@ extension WorkflowTaskPart {
         run.state.spoiltTaskCount = min(run.state.spoiltTaskCount + count, Self.spoiltTaskCountMax)
     }
 
-    private func serverFailure(_ message: String) -> [UInt8] {
-        Temporal.Failure(
-            message: message, source: "Server", failureInfo: .serverFailureInfo(Temporal.ServerFailureInfo())
-        ).encoded()
-    }
-
     private func fail(
         _ task: PendingWorkflowTask, _ cause: Temporal.WorkflowTaskFailedCause, _ failure: [UInt8], identity: String,
         _ change: inout Change
     ) {
         failAndReschedule(task, &change) { ids in
-            .workflowTaskFailedEventAttributes(
-                Temporal.WorkflowTaskFailedEventAttributes(
-                    scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: cause, failure: failure,
-                    identity: identity))
+            .workflowTaskFailed(
+                scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: cause, failure: failure,
+                identity: identity)
         }
     }
 
@@ -89,16 +83,15 @@ extension WorkflowTaskPart {
         if run.updates.countFailure(of: task, change) { _ = run.updates.abort(of: task, &change) }
         run.trouble.note(Trouble(isTimeout: true), of: task, change)
         failAndReschedule(task, &change) { ids in
-            .workflowTaskTimedOutEventAttributes(
-                Temporal.WorkflowTaskTimedOutEventAttributes(
-                    scheduledEventID: ids.scheduled, startedEventID: ids.started, timeoutType: .startToClose))
+            .workflowTaskTimedOut(
+                scheduledEventID: ids.scheduled, startedEventID: ids.started, timeoutType: .startToClose)
         }
     }
 
     /// Further attempts leave nothing in the history, so that their number has no bound.
     private func failAndReschedule(
         _ task: PendingWorkflowTask, _ change: inout Change,
-        _ event: ((scheduled: Int64, started: Int64)) -> Temporal.HistoryEvent.Attributes
+        _ event: ((scheduled: Int64, started: Int64)) -> EventAttributes
     ) {
         // Signals are not what spoils these attempts, and one of them may be the remedy.
         if isFailing { run.state.spoiltTaskCount = 0 }
@@ -131,11 +124,9 @@ extension WorkflowTaskPart {
         if let task = run.state.workflowTask, task.isStarted {
             let ids = storeEvents(of: task, change)
             run.append(
-                .workflowTaskFailedEventAttributes(
-                    Temporal.WorkflowTaskFailedEventAttributes(
-                        scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: .forceCloseCommand,
-                        identity: task.identity)),
-                change)
+                .workflowTaskFailed(
+                    scheduledEventID: ids.scheduled, startedEventID: ids.started, cause: .forceCloseCommand,
+                    identity: task.identity), change)
             run.state.workflowTask = nil
         }
     }
@@ -145,31 +136,16 @@ extension Temporal.WorkflowTaskFailedCause {
     /// Temporal's server writes this name before the reason: `BadStartTimerAttributes`. It is stored, so it does not come from reflection.
     var refusalName: String? {
         switch self {
-        case .unhandledCommand: "UnhandledCommand"
-        case .badScheduleActivityAttributes: "BadScheduleActivityAttributes"
-        case .badRequestCancelActivityAttributes: "BadRequestCancelActivityAttributes"
-        case .badScheduleNexusOperationAttributes: "BadScheduleNexusOperationAttributes"
-        case .badRequestCancelNexusOperationAttributes: "BadRequestCancelNexusOperationAttributes"
-        case .pendingNexusOperationsLimitExceeded: "PendingNexusOperationsLimitExceeded"
-        case .badStartTimerAttributes: "BadStartTimerAttributes"
-        case .badCancelTimerAttributes: "BadCancelTimerAttributes"
-        case .badRecordMarkerAttributes: "BadRecordMarkerAttributes"
-        case .badCompleteWorkflowExecutionAttributes: "BadCompleteWorkflowExecutionAttributes"
-        case .badFailWorkflowExecutionAttributes: "BadFailWorkflowExecutionAttributes"
-        case .badRequestCancelExternalWorkflowExecutionAttributes: "BadRequestCancelExternalWorkflowExecutionAttributes"
-        case .badContinueAsNewAttributes: "BadContinueAsNewAttributes"
-        case .badSignalWorkflowExecutionAttributes: "BadSignalWorkflowExecutionAttributes"
-        case .badStartChildExecutionAttributes: "BadStartChildExecutionAttributes"
-        case .badSearchAttributes: "BadSearchAttributes"
-        case .badModifyWorkflowPropertiesAttributes: "BadModifyWorkflowPropertiesAttributes"
-        case .badUpdateWorkflowExecutionMessage: "BadUpdateWorkflowExecutionMessage"
-        case .startTimerDuplicateID: "StartTimerDuplicateId"
-        case .scheduleActivityDuplicateID: "ScheduleActivityDuplicateId"
-        case .pendingChildWorkflowsLimitExceeded: "PendingChildWorkflowsLimitExceeded"
-        case .pendingActivitiesLimitExceeded: "PendingActivitiesLimitExceeded"
-        case .pendingSignalsLimitExceeded: "PendingSignalsLimitExceeded"
-        case .pendingRequestCancelLimitExceeded: "PendingRequestCancelLimitExceeded"
-        case .payloadsTooLarge: "PayloadsTooLarge"
+        case .unhandledCommand, .badScheduleActivityAttributes, .badRequestCancelActivityAttributes,
+            .badScheduleNexusOperationAttributes, .badRequestCancelNexusOperationAttributes, .badStartTimerAttributes,
+            .badCancelTimerAttributes, .badRecordMarkerAttributes, .badCompleteWorkflowExecutionAttributes,
+            .badFailWorkflowExecutionAttributes, .badRequestCancelExternalWorkflowExecutionAttributes,
+            .badContinueAsNewAttributes, .badSignalWorkflowExecutionAttributes, .badStartChildExecutionAttributes,
+            .badSearchAttributes, .badModifyWorkflowPropertiesAttributes, .badUpdateWorkflowExecutionMessage,
+            .startTimerDuplicateID, .scheduleActivityDuplicateID, .pendingChildWorkflowsLimitExceeded,
+            .pendingActivitiesLimitExceeded, .pendingSignalsLimitExceeded, .pendingRequestCancelLimitExceeded,
+            .pendingNexusOperationsLimitExceeded, .payloadsTooLarge:
+            title
         default: nil
         }
     }

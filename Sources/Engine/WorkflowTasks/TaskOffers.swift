@@ -26,7 +26,7 @@ extension ExecutionMachine {
                 guard let run = cache[index],
                     let activity = run.activities.element(ofEvent: scheduledEventID),
                     let match = offers.firstIndex(where: {
-                        $0.isForActivities && rules.isSame($0.queue, activity.attributes.taskQueue?.name ?? "")
+                        $0.isForActivities && rules.isSame($0.queue, activity.attributes.taskQueue.name)
                             && run.version.takes(activity, on: WorkerVersion($0.version))
                     })
                 else { continue }
@@ -70,6 +70,6 @@ extension WorkflowTaskPart {
         if let sticky = run.state.sticky?.workerTaskQueue?.name {
             return offer.isFromStickyQueue && rules.isSame(offer.queue, sticky)
         }
-        return !offer.isFromStickyQueue && rules.isSame(offer.queue, run.request.taskQueue?.name ?? "")
+        return !offer.isFromStickyQueue && rules.isSame(offer.queue, run.request.taskQueue.name)
     }
 }

@@ -43,15 +43,7 @@ package struct WorkflowTaskPart: RunPart {
     /// Milliseconds for a workflow task. A longer timeout is shortened.
     static let workflowTaskTimeoutMax: Int64 = 120_000
 
-    package var timeout: Int64 {
-        let runTimeout = shorter(
-            run.request.workflowRunTimeout.milliseconds, run.request.workflowExecutionTimeout.milliseconds)
-        return Self.boundedTaskTimeout(run.request.workflowTaskTimeout.milliseconds, runTimeout: runTimeout)
-    }
-
-    static func boundedTaskTimeout(_ asked: Int64, runTimeout: Int64) -> Int64 {
-        shorter(asked == 0 ? workflowTaskTimeoutDefault : min(asked, workflowTaskTimeoutMax), runTimeout)
-    }
+    package var timeout: Int64 { run.state.request.taskTimeoutMilliseconds }
 
     /// A worker that keeps failing has more and more time: it reports only its first failure, and lets the others time out.
     private func deadline(of task: PendingWorkflowTask) -> Int64 {
@@ -81,29 +73,26 @@ package struct WorkflowTaskPart: RunPart {
         let attempt = max(1, run.state.nextAttempt)
         let queue =
             run.state.sticky?.workerTaskQueue
-            ?? Temporal.TaskQueue(name: run.request.taskQueue?.name ?? "", kind: .normal)
+            ?? .normal(run.request.taskQueue.name)
         var task = PendingWorkflowTask(
             scheduledEventID: run.history.nextEventID, isTransient: attempt > 1 || isSpeculative, attempt: attempt,
             scheduledMilliseconds: change.now, originalScheduledMilliseconds: originalMilliseconds ?? change.now,
             taskQueue: queue, isSpeculative: isSpeculative)
         if !task.isTransient {
-            task.scheduledEventID = run.append(.workflowTaskScheduledEventAttributes(scheduled(task)), change)
+            task.scheduledEventID = run.append(scheduled(task), change)
         }
         run.state.workflowTask = task
         change.effects.append(.workflowTaskQueued(run.id.index))
     }
 
-    private func scheduled(_ task: PendingWorkflowTask) -> Temporal.WorkflowTaskScheduledEventAttributes {
-        Temporal.WorkflowTaskScheduledEventAttributes(
-            taskQueue: task.taskQueue, startToCloseTimeout: Temporal.Duration(milliseconds: timeout),
-            attempt: task.attempt)
+    private func scheduled(_ task: PendingWorkflowTask) -> EventAttributes {
+        .workflowTaskScheduled(
+            taskQueue: task.taskQueue, startToCloseTimeout: .init(milliseconds: timeout), attempt: task.attempt)
     }
 
-    private func started(
-        _ task: PendingWorkflowTask, scheduled: Int64
-    ) -> Temporal.WorkflowTaskStartedEventAttributes {
-        Temporal.WorkflowTaskStartedEventAttributes(
-            scheduledEventID: scheduled, identity: task.identity, requestID: task.requestID,
+    private func started(_ task: PendingWorkflowTask) -> EventAttributes {
+        .workflowTaskStarted(
+            scheduledEventID: task.scheduledEventID, identity: task.identity, requestID: task.requestID,
             suggestContinueAsNew: task.suggestsContinueAsNew, historySizeBytes: task.historyByteCount,
             targetWorkerDeploymentVersionChanged: run.version.current?.isTargetChanged ?? false,
             suggestContinueAsNewReasons: task.reasonsToContinue)
@@ -123,19 +112,15 @@ package struct WorkflowTaskPart: RunPart {
     /// The events of a pending task that have ids, but are not in the history yet. Readers see them all the same.
     func unstoredEvents(of task: PendingWorkflowTask) -> [Temporal.HistoryEvent] {
         var events: [Temporal.HistoryEvent] = []
-        func add(_ attributes: Temporal.HistoryEvent.Attributes, _ milliseconds: Int64) {
+        func add(_ attributes: EventAttributes, _ milliseconds: Int64) {
             events.append(
                 Temporal.HistoryEvent(
                     eventID: run.history.nextEventID + Int64(events.count),
-                    eventTime: Temporal.Timestamp(milliseconds: milliseconds), eventType: attributes.eventType,
+                    eventTime: .init(milliseconds: milliseconds), eventType: attributes.eventType,
                     attributes: attributes))
         }
-        if task.isTransient { add(.workflowTaskScheduledEventAttributes(scheduled(task)), task.scheduledMilliseconds) }
-        if task.isStarted {
-            add(
-                .workflowTaskStartedEventAttributes(started(task, scheduled: task.scheduledEventID)),
-                task.startedMilliseconds)
-        }
+        if task.isTransient { add(scheduled(task), task.scheduledMilliseconds) }
+        if task.isStarted { add(started(task), task.startedMilliseconds) }
         return events
     }
 
@@ -322,8 +307,7 @@ package struct WorkflowTaskPart: RunPart {
             run.state.workflowTask != nil,
             run.version.ofLastTask == run.version.ofNextTask
         else { return nil }
-        change.effects.removeAll { $0 == .workflowTaskQueued(run.id.index) }
-        return handOut(identity: request.identity, requestID: "\(change.index)", change)
+        return startEagerly(identity: request.identity, &change)
     }
 
     /// The workflow task that is out under this token.
@@ -347,7 +331,7 @@ extension Temporal.RespondWorkflowTaskCompletedRequest {
 
     fileprivate var isOnlyRejection: Bool {
         commands.isEmpty && !forceCreateNewWorkflowTask
-            && messages.allSatisfy { UpdateAnswer($0)?.isRejection ?? false }
+            && messages.allSatisfy { (try? UpdateAnswer($0))?.isRejection ?? false }
     }
 
     /// Among messages with the same id, the first one wins.

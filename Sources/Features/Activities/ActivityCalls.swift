@@ -21,13 +21,13 @@ package struct ActivityCalls: FeatureCalls {
         let problem = RunKind.activity.problem
         workflows.serve(
             Temporal.RequestCancelActivityExecutionRequest.self, unless: { problem($0.activityID) },
-            command: { .cancelStandaloneActivity(.init(request: $0)) })
+            command: { .cancelStandaloneActivity(request: $0) })
         workflows.serve(
             Temporal.TerminateActivityExecutionRequest.self, unless: { problem($0.activityID) },
-            command: { .terminateStandaloneActivity(.init(request: $0)) })
+            command: { .terminateStandaloneActivity(request: $0) })
         workflows.serve(
             Temporal.DeleteActivityExecutionRequest.self, unless: { problem($0.activityID) },
-            command: { .deleteStandaloneActivity(.init(request: $0)) })
+            command: { .deleteStandaloneActivity(request: $0) })
         ActivityControls(workflows: workflows).register(on: router)
     }
 
@@ -40,7 +40,7 @@ package struct ActivityCalls: FeatureCalls {
         request.namespace = ""
         if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }
         request.completionCallbacks = request.completionCallbacks.withLowerCaseHeaders
-        request.shortenDurations()
+        request.retryPolicy?.shortenDurations()
         let start = ExecutionCommand.StartStandaloneActivity(runID: workflows.node.makeRunID(), request: request)
         workflows.execute(.startStandaloneActivity(start), in: namespace, for: call) { result in
             guard case .started(_, let runID, let isNew, _) = result else { return nil }

@@ -13,22 +13,20 @@ struct ActivityControls: NamespaceService {
     var namespace = defaultNamespace
 
     func register(on router: Router) {
-        workflows.serve(Temporal.PauseActivityExecutionRequest.self) { .pauseActivity(.init(request: $0)) }
-        workflows.serve(Temporal.UnpauseActivityExecutionRequest.self) { .unpauseActivity(.init(request: $0)) }
-        workflows.serve(Temporal.ResetActivityExecutionRequest.self) { .resetActivity(.init(request: $0)) }
-        serve(Self.updateActivityExecutionOptions, on: router)
+        workflows.serve(Temporal.PauseActivityExecutionRequest.self) { .pauseActivity(request: $0) }
+        workflows.serve(Temporal.UnpauseActivityExecutionRequest.self) { .unpauseActivity(request: $0) }
+        workflows.serve(Temporal.ResetActivityExecutionRequest.self) { .resetActivity(request: $0) }
+        serve(Self.updateOptions, on: router)
         serve(Self.pauseActivity, on: router)
         serve(Self.unpauseActivity, on: router)
         serve(Self.resetActivity, on: router)
         serve(Self.updateActivityOptions, on: router)
     }
 
-    func updateActivityExecutionOptions(
-        _ call: any ServiceCall, _ request: Temporal.UpdateActivityExecutionOptionsRequest
-    ) {
+    func updateOptions(_ call: any ServiceCall, _ request: Temporal.UpdateActivityExecutionOptionsRequest) {
         var request = request
-        request.activityOptions?.shortenDurations()
-        execute(.activityOptions(.init(request: request)), for: call) { result in
+        request.activityOptions?.retryPolicy?.shortenDurations()
+        execute(.activityOptions(request: request), for: call) { result in
             guard case .options(let options) = result else { return nil }
             return Temporal.UpdateActivityExecutionOptionsResponse(activityOptions: options)
         }
@@ -45,10 +43,9 @@ struct ActivityControls: NamespaceService {
             }
         } command: { run, id in
             .pauseActivity(
-                .init(
-                    request: .init(
-                        workflowID: run.workflowID, activityID: id, runID: run.runID, identity: request.identity,
-                        reason: request.reason, requestID: request.requestID)))
+                request: .init(
+                    workflowID: run.workflowID, activityID: id, runID: run.runID, identity: request.identity,
+                    reason: request.reason, requestID: request.requestID))
         }
     }
 
@@ -62,10 +59,8 @@ struct ActivityControls: NamespaceService {
             }
         } command: { run, id in
             .unpauseActivity(
-                .init(
-                    request: .init(
-                        workflowID: run.workflowID, activityID: id, runID: run.runID, jitter: request.jitter),
-                    resetsAttempts: request.resetAttempts, resetsHeartbeat: request.resetHeartbeat))
+                request: .init(workflowID: run.workflowID, activityID: id, runID: run.runID, jitter: request.jitter),
+                resetsAttempts: request.resetAttempts, resetsHeartbeat: request.resetHeartbeat)
         }
     }
 
@@ -79,18 +74,16 @@ struct ActivityControls: NamespaceService {
             }
         } command: { run, id in
             .resetActivity(
-                .init(
-                    request: .init(
-                        workflowID: run.workflowID, activityID: id, runID: run.runID, keepPaused: request.keepPaused,
-                        jitter: request.jitter, restoreOriginalOptions: request.restoreOriginalOptions,
-                        resetHeartbeat: request.resetHeartbeat))
-            )
+                request: .init(
+                    workflowID: run.workflowID, activityID: id, runID: run.runID, keepPaused: request.keepPaused,
+                    jitter: request.jitter, restoreOriginalOptions: request.restoreOriginalOptions,
+                    resetHeartbeat: request.resetHeartbeat))
         }
     }
 
     func updateActivityOptions(_ call: any ServiceCall, _ request: Temporal.UpdateActivityOptionsRequest) {
         var request = request
-        request.activityOptions?.shortenDurations()
+        request.activityOptions?.retryPolicy?.shortenDurations()
         forEachActivity(call, request.execution) { activity in
             switch request.activity {
             case .id(let id): activity.activityID.isExactly(id)
@@ -100,11 +93,10 @@ struct ActivityControls: NamespaceService {
             }
         } command: { run, id in
             .activityOptions(
-                .init(
-                    request: .init(
-                        workflowID: run.workflowID, activityID: id, runID: run.runID,
-                        activityOptions: request.activityOptions, updateMask: request.updateMask,
-                        restoreOriginal: request.restoreOriginal)))
+                request: .init(
+                    workflowID: run.workflowID, activityID: id, runID: run.runID,
+                    activityOptions: request.activityOptions, updateMask: request.updateMask,
+                    restoreOriginal: request.restoreOriginal))
         } response: { result in
             guard case .options(let options) = result else { return nil }
             return Temporal.UpdateActivityOptionsResponse(activityOptions: options)

@@ -1,16 +1,14 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 // What descriptions and lists say of an activity without a workflow.
 extension StandaloneActivityRun {
     /// It has only its last attempt once it has ended.
     private var activity: PendingActivity? { run.activities.element(ofEvent: 1) ?? run.state.abandonedActivities.first }
 
-    private var activityStatus: Temporal.ActivityExecutionStatus {
+    var activityStatus: Temporal.ActivityExecutionStatus {
         switch run.state.status {
         case .completed: .completed
         case .failed: .failed
@@ -25,10 +23,9 @@ extension StandaloneActivityRun {
     var activityListInfo: Temporal.ActivityExecutionListInfo {
         .init(
             activityID: run.request.workflowID, runID: run.state.runID,
-            activityType: .init(name: run.request.workflowType?.name ?? ""),
-            scheduleTime: .at(run.state.startedMilliseconds), closeTime: .at(run.state.closedMilliseconds),
-            status: activityStatus, searchAttributes: run.request.searchAttributes ?? .init(),
-            taskQueue: run.request.taskQueue?.name ?? "",
+            activityType: .init(name: run.request.workflowType.name), scheduleTime: .at(run.state.startedMilliseconds),
+            closeTime: .at(run.state.closedMilliseconds), status: activityStatus,
+            searchAttributes: run.request.searchAttributes ?? .init(), taskQueue: run.request.taskQueue.name,
             stateTransitionCount: run.isRunning ? 0 : run.state.transitionCount,
             executionDuration: run.isRunning
                 ? nil : .init(milliseconds: max(0, run.state.closedMilliseconds - run.state.executionMilliseconds)),
@@ -108,9 +105,9 @@ extension PendingActivity {
     var info: Temporal.PendingActivityInfo {
         let isStarted = startedIndex > 0
         var options = options
-        options.taskQueue?.normalName = attributes.taskQueue?.name ?? ""
+        options.taskQueue?.normalName = attributes.taskQueue.name
         let close = attributes.scheduleToCloseTimeout.milliseconds
-        return Temporal.PendingActivityInfo(
+        return .init(
             activityID: attributes.activityID, activityType: attributes.activityType,
             state: runState,
             heartbeatDetails: heartbeatDetails,

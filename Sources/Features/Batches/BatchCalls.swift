@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages

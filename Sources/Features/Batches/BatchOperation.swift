@@ -1,8 +1,6 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
-import RaftoralStorage
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
@@ -40,23 +38,6 @@ extension BatchOperation {
     /// Of the runs that the job's filter or list names.
     var runKind: RunKind {
         [.cancelActivity, .terminateActivity, .deleteActivity].contains(type) ? .activity : .workflow
-    }
-
-    var identity: String {
-        switch self {
-        case .terminationOperation(let asked): asked.identity
-        case .signalOperation(let asked): asked.identity
-        case .cancellationOperation(let asked): asked.identity
-        case .deletionOperation(let asked): asked.identity
-        case .resetOperation(let asked): asked.identity
-        case .updateWorkflowOptionsOperation(let asked): asked.identity
-        case .unpauseActivitiesOperation(let asked): asked.identity
-        case .resetActivitiesOperation(let asked): asked.identity
-        case .updateActivityOptionsOperation(let asked): asked.identity
-        case .cancelActivitiesOperation(let asked): asked.identity
-        case .terminateActivitiesOperation(let asked): asked.identity
-        case .deleteActivitiesOperation: ""
-        }
     }
 
     var withoutContent: Self {
@@ -108,7 +89,7 @@ extension BatchOperation {
         let (runID, chain) = target == .run ? (run.state.runID, "") : ("", run.state.firstRunID)
         var step = ExecutionCommand.BatchStep(firstRunID: chain, newestRunID: target == .newest ? run.state.runID : "")
         func activities(_ type: String?, _ command: (String) -> ExecutionCommand) -> [ExecutionCommand] {
-            run.activities.open.filter { type?.isExactly($0.attributes.activityType?.name ?? "") ?? true }.map {
+            run.activities.open.filter { type?.isExactly($0.attributes.activityType.name) ?? true }.map {
                 command($0.id)
             }
         }
@@ -118,35 +99,35 @@ extension BatchOperation {
             let request = Temporal.TerminateWorkflowExecutionRequest(
                 workflowExecution: run.execution, reason: reason, details: asked.details, identity: identity,
                 firstExecutionRunID: chain)
-            commands = [.terminate(.init(request: request))]
+            commands = [.terminate(request: request)]
         case .cancellationOperation:
             let request = Temporal.RequestCancelWorkflowExecutionRequest(
                 workflowExecution: run.execution, identity: identity, firstExecutionRunID: chain, reason: reason)
-            commands = [.cancel(.init(request: request))]
+            commands = [.cancel(request: request)]
         case .signalOperation(let asked):
             let request = Temporal.SignalWorkflowExecutionRequest(
                 workflowExecution: .init(workflowID: id, runID: runID), signalName: asked.signal,
                 input: asked.input, identity: identity, header: asked.header)
-            commands = [.signal(.init(request: request))]
+            commands = [.signal(request: request)]
         case .updateWorkflowOptionsOperation(let asked):
             let request = Temporal.UpdateWorkflowExecutionOptionsRequest(
                 workflowExecution: run.execution, workflowExecutionOptions: asked.workflowExecutionOptions,
                 updateMask: asked.updateMask, identity: identity)
-            commands = [.runOptions(.init(request: request, firstRunID: chain))]
-        case .deletionOperation: commands = [.delete(.init(execution: .init(workflowID: id, runID: runID)))]
+            commands = [.runOptions(request: request, firstRunID: chain)]
+        case .deletionOperation: commands = [.delete(execution: .init(workflowID: id, runID: runID))]
         case .cancelActivitiesOperation(let asked):
             let request = Temporal.RequestCancelActivityExecutionRequest(
                 activityID: id, runID: runID, identity: identity, reason: asked.reason.isEmpty ? reason : asked.reason)
-            commands = [.cancelStandaloneActivity(.init(request: request))]
+            commands = [.cancelStandaloneActivity(request: request)]
         case .terminateActivitiesOperation(let asked):
             let request = Temporal.TerminateActivityExecutionRequest(
                 activityID: id, runID: runID, identity: identity, reason: asked.reason.isEmpty ? reason : asked.reason)
-            commands = [.terminateStandaloneActivity(.init(request: request))]
+            commands = [.terminateStandaloneActivity(request: request)]
         case .deleteActivitiesOperation:
-            commands = [.deleteStandaloneActivity(.init(request: .init(activityID: id, runID: runID)))]
+            commands = [.deleteStandaloneActivity(request: .init(activityID: id, runID: runID))]
         case .resetOperation(let asked):
             if let request = try asked.request(for: run, of: job, reader) {
-                commands = [.reset(.init(request: request))]
+                commands = [.reset(request: request)]
             } else {
                 step.problem = "workflow '\(id)' has no such workflow task to reset to"
             }
@@ -154,30 +135,26 @@ extension BatchOperation {
             let type: String? = if case .type(let type) = asked.activity { type } else { nil }
             commands = activities(type) {
                 .unpauseActivity(
-                    .init(
-                        request: .init(workflowID: id, activityID: $0, runID: runID, jitter: asked.jitter),
-                        resetsAttempts: asked.resetAttempts, resetsHeartbeat: asked.resetHeartbeat))
+                    request: .init(workflowID: id, activityID: $0, runID: runID, jitter: asked.jitter),
+                    resetsAttempts: asked.resetAttempts, resetsHeartbeat: asked.resetHeartbeat)
             }
         case .resetActivitiesOperation(let asked):
             let type: String? = if case .type(let type) = asked.activity { type } else { nil }
             commands = activities(type) {
                 .resetActivity(
-                    .init(
-                        request: .init(
-                            workflowID: id, activityID: $0, runID: runID, keepPaused: asked.keepPaused,
-                            jitter: asked.jitter,
-                            restoreOriginalOptions: asked.restoreOriginalOptions, resetHeartbeat: asked.resetHeartbeat))
-                )
+                    request: .init(
+                        workflowID: id, activityID: $0, runID: runID, keepPaused: asked.keepPaused,
+                        jitter: asked.jitter, restoreOriginalOptions: asked.restoreOriginalOptions,
+                        resetHeartbeat: asked.resetHeartbeat))
             }
         case .updateActivityOptionsOperation(var asked):
             let type: String? = if case .type(let type) = asked.activity { type } else { nil }
-            asked.activityOptions?.shortenDurations()
+            asked.activityOptions?.retryPolicy?.shortenDurations()
             commands = activities(type) { [asked] in
                 .activityOptions(
-                    .init(
-                        request: .init(
-                            workflowID: id, activityID: $0, runID: runID, activityOptions: asked.activityOptions,
-                            updateMask: asked.updateMask, restoreOriginal: asked.restoreOriginal)))
+                    request: .init(
+                        workflowID: id, activityID: $0, runID: runID, activityOptions: asked.activityOptions,
+                        updateMask: asked.updateMask, restoreOriginal: asked.restoreOriginal))
             }
         }
         var byteCount = 0

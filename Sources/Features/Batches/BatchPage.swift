@@ -1,5 +1,3 @@
-import RaftoralBase
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralStorage
 import RaftoralWorkflows

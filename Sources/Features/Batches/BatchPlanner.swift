@@ -88,7 +88,7 @@ struct BatchPlanner {
         let rows = try search.database.prepare(
             sql: """
                 SELECT \(SQL.runColumns) \(runs(of: run.request.workflowID)) AND closed_ms >= \(run.state.closedMilliseconds)
-                AND run > \(.number(run.id.index.rawValue)) ORDER BY closed_ms DESC, run DESC
+                AND run > \(.index(run.id.index)) ORDER BY closed_ms DESC, run DESC
                 """)
         var parts: [Step] = []
         while try rows.step() {
@@ -118,7 +118,7 @@ struct BatchPlanner {
     }
 
     private func newestAtStart(_ id: String) throws(StorageError) -> LogIndex? {
-        let start = StateValue.number(job.number.rawValue)
+        let start = StateValue.index(job.number)
         let run = try search.database.number(
             sql: """
                 SELECT iif(superseded AND closed_index < \(start), 0, run) \(runs(of: id)) AND run < \(start)

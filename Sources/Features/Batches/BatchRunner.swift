@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralStorage
@@ -112,7 +111,7 @@ private final class BatchRunner {
     private func end(_ job: BatchJob, problem: String) {
         restart()
         proposalCount += 1
-        workflows.group.propose(.endBatch(.init(jobID: job.request.jobID, problem: problem)), in: namespace) {
+        workflows.group.propose(.endBatch(jobID: job.request.jobID, problem: problem), in: namespace) {
             [self] _ in
             proposalCount -= 1
         }

@@ -1,9 +1,7 @@
 import RaftoralBase
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralStorage
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 // The store has only the present: what a run waited for, or which attributes it had, is gone when the job reaches it. So the job
 // keeps the runs that matched at its start.

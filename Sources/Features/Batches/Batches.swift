@@ -43,12 +43,9 @@ package final class Batches: Feature, JobKeeper {
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
         guard batch.replacesMachine || !changed.isEmpty else { return }
         for job in running + ended where changed.remove(job.number) != nil || batch.replacesMachine {
-            batch.execute(
-                "INSERT OR REPLACE INTO batch_jobs VALUES (?, ?)", .number(job.number.rawValue), .bytes(job.encoded()))
+            batch.execute("INSERT OR REPLACE INTO batch_jobs VALUES (?, ?)", .index(job.number), .bytes(job.encoded()))
         }
-        for number in changed.ordered() {
-            batch.execute("DELETE FROM batch_jobs WHERE number = ?", .number(number.rawValue))
-        }
+        for number in changed.ordered() { batch.execute("DELETE FROM batch_jobs WHERE number = ?", .index(number)) }
         changed = []
     }
 

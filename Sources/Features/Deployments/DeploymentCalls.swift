@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
@@ -230,7 +229,7 @@ struct DeploymentCalls {
         guard call.accept(request.workflowExecution),
             call.accept(unless: Validation.options(request.workflowExecutionOptions, request.updateMask))
         else { return }
-        workflows.execute(.runOptions(.init(request: request)), in: request.namespaceName, for: call) { result in
+        workflows.execute(.runOptions(request: request), in: request.namespaceName, for: call) { result in
             guard case .runOptions(let options) = result else { return nil }
             return Temporal.UpdateWorkflowExecutionOptionsResponse(workflowExecutionOptions: options)
         }

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
@@ -52,9 +51,9 @@ extension Workflows {
     func command(_ action: ExecutionCommand.Deployment.Action, in name: String) -> ExecutionCommand {
         guard let record = engine.namespaces[name]?.deployments?[action.deploymentName],
             record.versions.count >= Deployments.versionCountMax
-        else { return .deployment(.init(action: action)) }
+        else { return .deployment(action: action) }
         let unpolled = record.versions.filter { !mayHaveWorkers($0, of: record) }
-        return .deployment(.init(action: action, unpolledBuildIDs: unpolled.map(\.buildID)))
+        return .deployment(action: action, unpolledBuildIDs: unpolled.map(\.buildID))
     }
 
     /// A new leader does not know the workers before they have polled again.

@@ -45,12 +45,12 @@ package final class WorkerDeployments: Feature {
             changes.counts[namespace.number] = Set(deployments.runCounts.keys)
         }
         for number in changes.deletedNamespaces {
-            batch.execute("DELETE FROM deployments WHERE namespace = ?", .integer(Int64(number)))
-            batch.execute("DELETE FROM version_counts WHERE namespace = ?", .integer(Int64(number)))
+            batch.execute("DELETE FROM deployments WHERE namespace = ?", .int(number))
+            batch.execute("DELETE FROM version_counts WHERE namespace = ?", .int(number))
         }
         for (number, names) in changes.records.ordered(by: { $0.key < $1.key }) {
             for name in names.ordered() {
-                let key: [StateValue] = [.integer(Int64(number)), .text(name.text)]
+                let key: [StateValue] = [.int(number), .text(name.text)]
                 if let record = engine.namespaces[number: number]?.deployments?[name.text] {
                     batch.execute(
                         "INSERT OR REPLACE INTO deployments VALUES (?, ?, ?)", key + [.bytes(record.encoded())])
@@ -61,12 +61,9 @@ package final class WorkerDeployments: Feature {
         }
         for (number, uses) in changes.counts.ordered(by: { $0.key < $1.key }) {
             for use in uses.ordered() {
-                let key: [StateValue] = [
-                    .integer(Int64(number)), .text(use.version.text), .integer(use.isPinned ? 1 : 0),
-                ]
+                let key: [StateValue] = [.int(number), .text(use.version.text), .integer(use.isPinned ? 1 : 0)]
                 if let count = engine.namespaces[number: number]?.deployments?.runCounts[use] {
-                    batch.execute(
-                        "INSERT OR REPLACE INTO version_counts VALUES (?, ?, ?, ?)", key + [.integer(Int64(count))])
+                    batch.execute("INSERT OR REPLACE INTO version_counts VALUES (?, ?, ?, ?)", key + [.int(count)])
                 } else {
                     batch.execute("DELETE FROM version_counts WHERE namespace = ? AND version = ? AND pinned = ?", key)
                 }

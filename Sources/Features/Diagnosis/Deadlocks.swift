@@ -2,7 +2,6 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralStorage
-import RaftoralWorkflows
 
 /// Runs that hold all slots of a limit, and cannot end before a descendant gets a slot of a limit that is held in the same way.
 struct Deadlock {
@@ -58,7 +57,7 @@ struct DeadlockSearch {
         where group.kind == .child && group.namespace == namespace && types.contains(UTF8Key(group.type)) {
             let indexes = try survey.database.all(
                 "SELECT run FROM run_waits INDEXED BY waits_by_group WHERE namespace = ? AND wait = ? LIMIT ?",
-                [.integer(Int64(group.section)), .integer(group.id), .integer(Int64(leftCount))]
+                [.int(group.section), .integer(group.id), .int(leftCount)]
             ) { LogIndex($0.number(0)) }
             for index in indexes {
                 guard let run = try read(index), let slot = run.slot.counted.first(where: \.isOfRuns)?.slot,
@@ -96,7 +95,7 @@ struct DeadlockSearch {
     private func blocked(_ candidates: [Holder], in namespace: Namespace.Number) throws(StorageError) -> [Holder] {
         guard !candidates.isEmpty else { return [] }
         let sql = "SELECT record FROM namespaces WHERE number = ? AND record IS NOT NULL"
-        let bytes = try survey.database.first(sql, [.integer(Int64(namespace))]) { $0.bytes(0) }
+        let bytes = try survey.database.first(sql, [.int(namespace)]) { $0.bytes(0) }
         let settings = ((try? NamespaceRecord(stored: bytes ?? []))?.queues ?? []).filter { $0.kind == .admission }
         let limits = Dictionary(settings.map { (UTF8Key($0.name), $0) }) { first, _ in first }
         var holders = candidates

@@ -9,6 +9,9 @@ package enum Diagnosis: FeatureCalls {
         workflows.add(ProblemWatch(workflows))
         router.serve(facts.getNodeReport)
         let cluster = ClusterSurvey(workflows.node, router)
-        DiagnosisCalls(workflows: workflows, router: router, cluster: cluster).register()
+        let calls = DiagnosisCalls(workflows: workflows, router: router, cluster: cluster)
+        router.serve(calls.getOverview)
+        router.serve(calls.getWaits)
+        router.serve(calls.listQueues)
     }
 }

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralRouter
@@ -15,13 +14,7 @@ struct DiagnosisCalls {
     /// Runs for which one call asks why they wait.
     private static let runCountMax = 1_000
 
-    func register() {
-        router.serve(getOverview)
-        router.serve(getWaits)
-        router.serve(listQueues)
-    }
-
-    private func getOverview(_ call: any ServiceCall, _ request: GetOverviewRequest) {
+    func getOverview(_ call: any ServiceCall, _ request: GetOverviewRequest) {
         let name = request.namespaceName
         let readable = workflows.engine.namespaces.all.filter { router.caller(of: call, has: .reader, in: $0.name) }
         guard request.allNamespaces || router.caller(of: call, has: .reader, in: name) else {
@@ -61,13 +54,11 @@ struct DiagnosisCalls {
         }
     }
 
-    private func getWaits(_ call: any ServiceCall, _ request: GetWaitsRequest) {
+    func getWaits(_ call: any ServiceCall, _ request: GetWaitsRequest) {
         guard request.runIDs.count <= Self.runCountMax else {
             return call.fail(.invalidArgument, "run_ids has more than \(Self.runCountMax) ids: ask in several calls")
         }
-        guard let namespace = workflows.engine.namespaces[request.namespaceName]?.number else {
-            return call.failForUnknownNamespace(request.namespaceName)
-        }
+        guard let namespace = workflows.namespace(request.namespaceName, for: call)?.number else { return }
         survey([namespace], for: call) { [group = workflows.group.id] survey throws(StorageError) in
             GetWaitsResponse(
                 waits: try survey.waits(of: request.runIDs, in: namespace, group: group),
@@ -78,10 +69,8 @@ struct DiagnosisCalls {
         }
     }
 
-    private func listQueues(_ call: any ServiceCall, _ request: ListQueuesRequest) {
-        guard let namespace = workflows.engine.namespaces[request.namespaceName]?.number else {
-            return call.failForUnknownNamespace(request.namespaceName)
-        }
+    func listQueues(_ call: any ServiceCall, _ request: ListQueuesRequest) {
+        guard let namespace = workflows.namespace(request.namespaceName, for: call)?.number else { return }
         survey([namespace], detailing: request.namespaceName, for: call) { survey throws(StorageError) in
             try survey.queues(in: namespace).encoded()
         } completion: {

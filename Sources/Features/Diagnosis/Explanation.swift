@@ -1,5 +1,3 @@
-import RaftoralBase
-import RaftoralClusterClient
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralWorkflows

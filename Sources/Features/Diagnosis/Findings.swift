@@ -82,7 +82,7 @@ extension WaitSurvey {
         var ids: [String] = []
         for index in Set(runs).ordered() {
             let sql = "SELECT run_id FROM run_states WHERE run = ?"
-            if let id = try database.first(sql, [.number(index.rawValue)], { $0.text(0) }) { ids.append("'\(id)'") }
+            if let id = try database.first(sql, [.index(index)], { $0.text(0) }) { ids.append("'\(id)'") }
         }
         return "RunId IN (\(ids.joined(separator: ", ")))"
     }

@@ -49,7 +49,7 @@ extension WaitSurvey {
         for namespace in names.keys {
             let sql = "SELECT sum(count) FROM run_counts WHERE namespace = ? AND status = 1"
             func running(_ kind: RunKind) throws(StorageError) -> UInt64 {
-                UInt64(clamping: try database.number(sql, .integer(Int64(kind.section(of: namespace)))))
+                UInt64(clamping: try database.number(sql, .int(kind.section(of: namespace))))
             }
             overview.runningCount += try running(.workflow)
             overview.runningActivityCount += try running(.activity)

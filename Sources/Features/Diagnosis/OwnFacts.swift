@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralEngine
 import RaftoralMessages
 import RaftoralRouter
 import RaftoralTelemetry

@@ -1,7 +1,5 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralClusterClient
-import RaftoralEngine
 import RaftoralMessages
 import RaftoralStorage
 import RaftoralTelemetry

@@ -22,7 +22,7 @@ extension WaitSurvey {
         let lacksVersion = Set(entries.lazy.filter { $0.reason == .noWorker }.map { QueueName($0.group) })
         try database.each(
             "SELECT queue, kind, count(*), min(due_ms) FROM run_tasks WHERE namespace = ? AND kind <= 1 GROUP BY queue, kind LIMIT ?",
-            [.integer(Int64(namespace)), .integer(Int64(Self.groupCountMax))]
+            [.int(namespace), .int(Self.groupCountMax)]
         ) { row in
             let queue = QueueName(namespace, row.text(0), isForActivities: row.integer(1) == 1)
             let reason = lacksVersion.contains(queue) ? .noWorker : reason(in: queue, since: row.integer(3))

@@ -29,7 +29,7 @@ extension WaitSurvey {
 
     private func wait(of run: Execution, _ reasons: [Int64: WaitReason]) throws(StorageError) -> RunWait? {
         let message = try database.first(
-            "SELECT message FROM run_waits WHERE run = ? AND message IS NOT NULL", [.number(run.id.index.rawValue)]
+            "SELECT message FROM run_waits WHERE run = ? AND message IS NOT NULL", [.index(run.id.index)]
         ) { $0.text(0) }
         guard let wait = run.wait(awaitedMessage: message) else { return nil }
         let group = WaitGroup(wait, of: run.state)
@@ -51,8 +51,8 @@ extension WaitSurvey {
             WHERE r.namespace = ? AND parent_id IS NOT NULL AND parent_id = ? AND closed_ms = ? AND parent_run_id = ? LIMIT ?
             """,
             [
-                .integer(Int64(parent.state.namespace)), .text(parent.request.workflowID),
-                .integer(RunTables.openMilliseconds), .text(parent.state.runID), .integer(Self.checkedChildCountMax),
+                .int(parent.state.namespace), .text(parent.request.workflowID), .integer(RunTables.openMilliseconds),
+                .text(parent.state.runID), .integer(Self.checkedChildCountMax),
             ]
         ) { if found == nil, reasons[$0.integer(1)]?.isStuck == true { found = LogIndex($0.number(0)) } }
         guard let found, let child = try run(found), let wait = try wait(of: child, reasons) else { return nil }

@@ -41,7 +41,7 @@ struct WaitSurvey {
             for section in namespaces.flatMap(RunKind.sections) where entries.count < end {
                 try database.each(
                     "SELECT \(WaitGroup.columns) FROM wait_groups WHERE namespace = ? AND \(kinds) ORDER BY count DESC LIMIT ?",
-                    [.integer(Int64(section)), .integer(Int64(end - entries.count))]
+                    [.int(section), .int(end - entries.count)]
                 ) {
                     let group = WaitGroup($0)
                     entries.append(Entry(group: group, reason: WaitReason(group.kind)))
@@ -65,7 +65,7 @@ struct WaitSurvey {
     }
 
     private func oldest(of group: WaitGroup) throws(StorageError) -> (Int64, LogIndex)? {
-        let key: [StateValue] = [.integer(Int64(group.section)), .integer(group.id)]
+        let key: [StateValue] = [.int(group.section), .integer(group.id)]
         func first(_ index: String, _ rest: String) throws(StorageError) -> (Int64, LogIndex)? {
             try database.first(
                 "SELECT since_ms, run FROM run_waits INDEXED BY \(index) WHERE namespace = ? AND wait = ? \(rest) LIMIT 1",

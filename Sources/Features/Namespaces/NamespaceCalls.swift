@@ -27,7 +27,7 @@ package struct NamespaceCalls: FeatureCalls {
         router.serve(calls.listNamespaces)
         router.serve(calls.registerNamespace)
         router.serve(calls.updateNamespace)
-        workflows.serve(Temporal.DeprecateNamespaceRequest.self) { _ in .updateNamespace(.init(deprecates: true)) }
+        workflows.serve(Temporal.DeprecateNamespaceRequest.self) { _ in .updateNamespace(deprecates: true) }
         router.serve(calls.deleteNamespace)
     }
 
@@ -81,36 +81,34 @@ package struct NamespaceCalls: FeatureCalls {
 
     /// Capabilities name only what is there: SDKs act on them.
     private func description(of namespace: Namespace) -> Temporal.DescribeNamespaceResponse {
-        let record = namespace.record
+        let (record, rules) = (namespace.record, workflows.engine.rules)
         let retention =
             record.retentionMilliseconds == 0 ? NamespaceRules.foreverMilliseconds : record.retentionMilliseconds
-        return Temporal.DescribeNamespaceResponse(
-            namespaceInfo: Temporal.NamespaceInfo(
+        return .init(
+            namespaceInfo: .init(
                 name: record.name, state: record.isDeprecated ? .deprecated : .registered,
                 description: record.description,
                 ownerEmail: record.ownerEmail, data: record.data, id: id(of: namespace),
                 capabilities: .init(
                     eagerWorkflowStart: true, syncUpdate: true, asyncUpdate: true, workerHeartbeats: true,
-                    reportedProblemsSearchAttribute: workflows.engine.rules.level >= Version.rulesLevel,
-                    workflowPause: workflows.engine.rules.level >= Version.rulesLevel,
-                    standaloneActivities: workflows.engine.rules.hasStandaloneActivities,
-                    workerPollCompleteOnShutdown: workflows.engine.rules.level >= Version.rulesLevel,
+                    reportedProblemsSearchAttribute: rules.level >= Version.rulesLevel,
+                    workflowPause: rules.level >= Version.rulesLevel,
+                    standaloneActivities: rules.hasStandaloneActivities,
+                    workerPollCompleteOnShutdown: rules.level >= Version.rulesLevel,
                     // Under a leader that gives no advice, workers would shrink to one poll and stay there.
-                    pollerAutoscaling: workflows.engine.rules.level >= Version.correctionsLevel,
-                    standaloneNexusOperation: workflows.engine.rules.hasNexus,
-                    workflowUpdateCallbacks: workflows.engine.rules.hasNexus,
-                    standaloneActivityStartDelay: workflows.engine.rules.hasStandaloneActivities,
-                    standaloneActivityBatchOperations: workflows.engine.rules.hasStandaloneActivities,
-                    standaloneActivityOperatorCommands: workflows.engine.rules.hasStandaloneActivities),
+                    pollerAutoscaling: rules.level >= Version.correctionsLevel,
+                    standaloneNexusOperation: rules.hasNexus, workflowUpdateCallbacks: rules.hasNexus,
+                    standaloneActivityStartDelay: rules.hasStandaloneActivities,
+                    standaloneActivityBatchOperations: rules.hasStandaloneActivities,
+                    standaloneActivityOperatorCommands: rules.hasStandaloneActivities),
                 limits: .init(
                     blobSizeLimitError: Int64(Validation.payloadByteCountMax),
                     memoSizeLimitError: Int64(Validation.payloadByteCountMax)),
                 supportsSchedules: true),
-            config: Temporal.NamespaceConfig(
+            config: .init(
                 workflowExecutionRetentionTtl: Temporal.Duration(milliseconds: retention),
-                historyArchivalState: .disabled,
-                visibilityArchivalState: .disabled),
-            replicationConfig: Temporal.NamespaceReplicationConfig(
+                historyArchivalState: .disabled, visibilityArchivalState: .disabled),
+            replicationConfig: .init(
                 activeClusterName: Workflows.clusterName, clusters: [.init(clusterName: Workflows.clusterName)],
                 state: .normal))
     }
@@ -124,7 +122,7 @@ package struct NamespaceCalls: FeatureCalls {
             ownerEmail: request.ownerEmail,
             data: request.data,
             retentionMilliseconds: NamespaceRules.milliseconds(request.workflowExecutionRetentionPeriod) ?? 0)
-        workflows.execute(.registerNamespace(.init(record: record)), in: defaultNamespace, for: call)
+        workflows.execute(.registerNamespace(record: record), in: defaultNamespace, for: call)
     }
 
     func updateNamespace(_ call: any ServiceCall, _ request: Temporal.UpdateNamespaceRequest) {
@@ -151,7 +149,7 @@ package struct NamespaceCalls: FeatureCalls {
         workflows.read(for: call) { _ in
             guard let record = find(name: request.namespace, id: request.namespaceID, for: call)?.record else { return }
             LastCallbacks.deliver(of: record, workflows, for: call) {
-                workflows.execute(.deleteNamespace(.init(id: record.id)), in: record.name, for: call) { _ in
+                workflows.execute(.deleteNamespace(id: record.id), in: record.name, for: call) { _ in
                     // Temporal renames a namespace while it deletes its runs.
                     Temporal.DeleteNamespaceResponse(deletedNamespace: "\(record.name)-deleted-\(record.id.suffix(5))")
                 }

@@ -1,9 +1,7 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralStorage
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 // The overview reports callbacks that keep failing. Their runs have mostly ended, so they have no wait, and a filter finds them only by their ids.
 extension WaitSurvey {
@@ -43,7 +41,7 @@ extension WaitSurvey {
             summary: "Callbacks to \(callbacks.origin) keep failing: \"\(message.prefix { !$0.isNewline })\"",
             remedy: "Mend the receiver; they are sent again by themselves. Deleting a workflow ends its callbacks.",
             sinceMilliseconds: first.sinceMilliseconds, query: try query(of: rows.map(\.run)),
-            workflowTypes: [run.request.workflowType?.name ?? ""], cause: callbacks.origin, failureMessage: message,
+            workflowTypes: [run.request.workflowType.name], cause: callbacks.origin, failureMessage: message,
             attempt: attempts.endedCount + 1, workflowID: run.request.workflowID, runID: run.state.runID)
         problem.isOfActivities = run.state.kind == .activity
         return problem

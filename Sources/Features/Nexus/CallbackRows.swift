@@ -35,12 +35,12 @@ extension PendingCallback {
 extension CallbackPart {
     var callbackRows: [NexusRow] {
         openIndexes.compactMap { index in
-            run.state.callbacks[index].dueAttempt.map {
+            all[index].dueAttempt.map {
                 NexusRow(
-                    lane: .init(namespace: run.state.namespace, endpoint: UTF8Key(run.state.callbacks[index].origin)),
-                    position: TaskPosition(
+                    lane: .init(namespace: run.state.namespace, endpoint: UTF8Key(all[index].origin)),
+                    position: .init(
                         dueMilliseconds: $0.milliseconds, run: run.id.index, scheduledEventID: -Int64(index + 1)),
-                    path: run.state.callbacks[index].path)
+                    path: all[index].path)
             }
         }
     }
@@ -48,18 +48,17 @@ extension CallbackPart {
     /// Returns nil unless an attempt is due.
     func task(ofCallback number: Int32) -> (DueAttempt, NexusTask)? {
         let index = Int(number) - 1
-        guard openIndexes.contains(index), let due = run.state.callbacks[index].dueAttempt else { return nil }
+        guard openIndexes.contains(index), let due = all[index].dueAttempt else { return nil }
         var task = NexusTask(request: .init(), timeoutMilliseconds: NexusTask.attemptMillisecondsMax)
         task.callback = CallbackTask(
-            callback: run.state.callbacks[index], outcome: outcome(for: run.state.callbacks[index]),
-            namespace: run.namespaceName,
+            callback: all[index], outcome: outcome(for: all[index]), namespace: run.namespaceName,
             workflowID: run.request.workflowID, closedMilliseconds: run.state.closedMilliseconds)
         return (due, task)
     }
 
     var failingCallbackRows: [TaskRow] {
-        openIndexes.filter { run.state.callbacks[$0].attempts.endedCount >= 2 }.map { index in
-            let callback = run.state.callbacks[index]
+        openIndexes.filter { all[$0].attempts.endedCount >= 2 }.map { index in
+            let callback = all[index]
             let since = run.isRunning ? callback.registeredMilliseconds : run.state.closedMilliseconds
             let position = TaskPosition(dueMilliseconds: since, run: run.id.index, scheduledEventID: Int64(index))
             return TaskRow(run.state.namespace, kind: FailingCallbacks.kind, lane: callback.origin, position)
@@ -84,7 +83,7 @@ struct FailingCallbacks: Sendable {
     {
         try database.all(
             "SELECT fairness_key, count(*) FROM (SELECT fairness_key \(rows) LIMIT ?) GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT ?",
-            [.integer(Int64(namespace)), .integer(failingCallbackCountMax), .integer(Int64(count))]
+            [.int(namespace), .integer(failingCallbackCountMax), .int(count)]
         ) { Self(namespace: namespace, origin: $0.text(0), count: $0.integer(1)) }
     }
 
@@ -93,7 +92,7 @@ struct FailingCallbacks: Sendable {
     {
         try database.all(
             "SELECT run, event, due_ms \(Self.rows) AND fairness_key = ? ORDER BY due_ms, run, event LIMIT ?",
-            [.integer(Int64(namespace)), .text(origin), .integer(Int64(count))]
+            [.int(namespace), .text(origin), .int(count)]
         ) { (LogIndex($0.number(0)), Int($0.integer(1)), $0.integer(2)) }
     }
 }

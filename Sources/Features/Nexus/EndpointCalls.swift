@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
@@ -82,7 +81,7 @@ struct EndpointCalls {
 
     func deleteEndpoint(_ call: any ServiceCall, _ request: Temporal.DeleteNexusEndpointRequest) {
         guard call.accept(unless: problem(id: request.id, version: request.version)) else { return }
-        workflows.execute(.deleteEndpoint(.init(id: request.id, version: request.version)), in: "", for: call)
+        workflows.execute(.deleteEndpoint(id: request.id, version: request.version), in: "", for: call)
     }
 
     private func put(

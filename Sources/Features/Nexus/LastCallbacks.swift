@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
@@ -51,7 +50,7 @@ final class LastCallbacks {
             guard !deletions.isEmpty else { return endRuns(after: last) }
             // Further starts could keep the pass from ending.
             let isDeprecated = workflows.engine.namespaces[number: namespace]?.record.isDeprecated == true
-            let commands = (isDeprecated ? [] : [ExecutionCommand.updateNamespace(.init(deprecates: true))]) + deletions
+            let commands = (isDeprecated ? [] : [ExecutionCommand.updateNamespace(deprecates: true)]) + deletions
             var (openCount, failure): (Int, CommandError?) = (commands.count, nil)
             for (place, command) in commands.enumerated() {
                 workflows.group.propose(command, in: name) { [self] result in
@@ -76,10 +75,7 @@ final class LastCallbacks {
         var (last, deletions): (LogIndex?, [ExecutionCommand]) = (nil, [])
         try database.each(
             "\(runs) ?2 UNION ALL \(runs) ?3 ORDER BY run LIMIT \(lastCallbackRunCountMax)",
-            [
-                .number(first.rawValue), .integer(Int64(namespace)),
-                .integer(Int64(RunKind.activity.section(of: namespace))),
-            ]
+            [.index(first), .int(namespace), .int(RunKind.activity.section(of: namespace))]
         ) { row in
             last = LogIndex(row.number(0))
             guard let state = try? ExecutionState(stored: row.bytes(1)),
@@ -87,9 +83,9 @@ final class LastCallbacks {
             else { return }
             let id = state.request.workflowID
             if state.kind == .activity {
-                deletions.append(.deleteStandaloneActivity(.init(request: .init(activityID: id, runID: state.runID))))
+                deletions.append(.deleteStandaloneActivity(request: .init(activityID: id, runID: state.runID)))
             } else {
-                deletions.append(.delete(.init(execution: .init(workflowID: id, runID: state.runID))))
+                deletions.append(.delete(execution: .init(workflowID: id, runID: state.runID)))
             }
         }
         return (last, deletions)
@@ -115,7 +111,7 @@ final class LastCallbacks {
         var (count, hasCallers) = (0, false)
         try database.each(
             "SELECT state FROM run_states INDEXED BY states_by_deadline WHERE due_ms IS NOT NULL AND status != 1 AND namespace IN (?, ?)",
-            [.integer(Int64(namespace)), .integer(Int64(RunKind.activity.section(of: namespace)))]
+            [.int(namespace), .int(RunKind.activity.section(of: namespace))]
         ) { row in
             guard let state = try? ExecutionState(stored: row.bytes(0)) else { return }
             count += state.callbacks.count { $0.dueAttempt?.number == 1 }

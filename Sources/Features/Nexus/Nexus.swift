@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralRouter
 import RaftoralStorage

@@ -1,4 +1,3 @@
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
@@ -6,10 +5,10 @@ import RaftoralTemporalMessages
 // The description of a workflow lists its operations and its callbacks.
 extension PendingOperation {
     var info: Temporal.PendingNexusOperationInfo {
-        Temporal.PendingNexusOperationInfo(
+        .init(
             endpoint: scheduled.endpoint, service: scheduled.service, operation: scheduled.operation,
             operationID: token, scheduleToCloseTimeout: scheduled.scheduleToCloseTimeout,
-            scheduledTime: Temporal.Timestamp(milliseconds: scheduledMilliseconds),
+            scheduledTime: .init(milliseconds: scheduledMilliseconds),
             state: isStarted ? .started : attempts.isBackingOff ? .backingOff : .scheduled,
             attempt: attempts.endedCount, lastAttemptCompleteTime: attempts.endTime,
             lastAttemptFailure: attempts.lastFailure, nextAttemptScheduleTime: attempts.nextTime,
@@ -21,10 +20,10 @@ extension PendingOperation {
 
 extension OperationCancellation {
     fileprivate var info: Temporal.NexusOperationCancellationInfo {
-        Temporal.NexusOperationCancellationInfo(
-            requestedTime: Temporal.Timestamp(milliseconds: requestedMilliseconds), state: state,
-            attempt: attempts.endedCount, lastAttemptCompleteTime: attempts.endTime,
-            lastAttemptFailure: attempts.lastFailure, nextAttemptScheduleTime: attempts.nextTime)
+        .init(
+            requestedTime: .init(milliseconds: requestedMilliseconds), state: state, attempt: attempts.endedCount,
+            lastAttemptCompleteTime: attempts.endTime, lastAttemptFailure: attempts.lastFailure,
+            nextAttemptScheduleTime: attempts.nextTime)
     }
 
     private var state: Temporal.NexusOperationCancellationState {
@@ -37,14 +36,14 @@ extension OperationCancellation {
 
 extension PendingCallback {
     var info: Temporal.CallbackInfo {
-        Temporal.CallbackInfo(
+        .init(
             callback: callback,
             trigger: .init(
                 variant: updateID.isEmpty
                     ? .workflowClosed(.init()) : .updateWorkflowExecutionCompleted(.init(updateID: updateID))),
-            registrationTime: Temporal.Timestamp(milliseconds: registeredMilliseconds), state: state,
-            attempt: attempts.endedCount, lastAttemptCompleteTime: attempts.endTime,
-            lastAttemptFailure: attempts.lastFailure, nextAttemptScheduleTime: attempts.nextTime, requestID: requestID)
+            registrationTime: .init(milliseconds: registeredMilliseconds), state: state, attempt: attempts.endedCount,
+            lastAttemptCompleteTime: attempts.endTime, lastAttemptFailure: attempts.lastFailure,
+            nextAttemptScheduleTime: attempts.nextTime, requestID: requestID)
     }
 }
 

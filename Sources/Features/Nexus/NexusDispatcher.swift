@@ -299,16 +299,15 @@ extension NexusTask {
         let scheduled = operation.scheduled
         let timeout = max(1, min(Self.attemptMillisecondsMax, (operation.timeout?.milliseconds ?? .max) - now))
         var request = Temporal.NexusRequest(
-            header: scheduled.nexusHeader, scheduledTime: Temporal.Timestamp(milliseconds: due.milliseconds),
+            header: scheduled.nexusHeader, scheduledTime: .init(milliseconds: due.milliseconds),
             capabilities: .init(temporalFailureResponses: true), endpoint: scheduled.endpoint)
         request.header["request-timeout"] = "\(timeout)ms"
-        guard !due.isCancellation else {
+        if due.isCancellation {
             request.variant = .cancelOperation(
                 .init(
                     service: scheduled.service, operation: scheduled.operation, operationID: operation.token,
                     operationToken: operation.token))
-            self.init(request: request, timeoutMilliseconds: timeout)
-            attempt = due.number
+            self.init(request: request, timeoutMilliseconds: timeout, attempt: due.number)
             return
         }
         let (whole, part) = (scheduled.scheduleToCloseTimeout.milliseconds, scheduled.startToCloseTimeout.milliseconds)

@@ -17,12 +17,12 @@ extension Temporal.NexusLink {
             switch event.reference {
             case .eventRef(let one):
                 query = [
-                    ("eventID", "\(one.eventID)"), ("eventType", one.eventType.linkName),
+                    ("eventID", "\(one.eventID)"), ("eventType", one.eventType.title),
                     ("referenceType", "EventReference"),
                 ]
             case .requestIDRef(let one):
                 query = [
-                    ("eventType", one.eventType.linkName), ("referenceType", "RequestIdReference"),
+                    ("eventType", one.eventType.title), ("referenceType", "RequestIdReference"),
                     ("requestID", one.requestID),
                 ]
             case nil: break
@@ -93,15 +93,8 @@ extension Temporal.NexusLink {
 
 extension Temporal.EventType {
     private static let byLinkName = Dictionary(
-        (Int32(0)...100).map { (Self(rawValue: $0).linkName.lowercased(), Self(rawValue: $0)) }
+        (Int32(0)...100).map { (Self(rawValue: $0).title.lowercased(), Self(rawValue: $0)) }
     ) { first, _ in first }
-
-    /// Links spell a type like `WorkflowExecutionStarted`.
-    fileprivate var linkName: String {
-        if case .unrecognized = self { return "Unspecified" }
-        let name = "\(self)"
-        return name.prefix(1).uppercased() + name.dropFirst()
-    }
 
     /// Some SDKs write `EVENT_TYPE_WORKFLOW_EXECUTION_STARTED`.
     fileprivate init?(linkName: String) {

@@ -3,7 +3,6 @@ import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
-import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 

@@ -15,7 +15,7 @@ struct NexusRow: RunIndex, Sendable {
             (one.namespace, one.endpoint) < (other.namespace, other.endpoint)
         }
 
-        fileprivate var values: [StateValue] { [.integer(Int64(namespace)), .text(endpoint.text)] }
+        fileprivate var values: [StateValue] { [.int(namespace), .text(endpoint.text)] }
     }
 
     let lane: Lane
@@ -57,7 +57,7 @@ struct NexusRow: RunIndex, Sendable {
     static func read(_ lane: Lane, count: Int, in database: StateDatabase) throws(StorageError) -> [Self] {
         try database.all(
             "SELECT due_ms, run, event, coalesce(poll, '') FROM run_tasks WHERE \(condition) = ? ORDER BY due_ms, run, event LIMIT ?",
-            lane.values + [.integer(Int64(count))]
+            lane.values + [.int(count)]
         ) { row in
             let position = TaskPosition(
                 dueMilliseconds: row.integer(0), run: LogIndex(row.number(1)), scheduledEventID: row.integer(2))
@@ -67,19 +67,18 @@ struct NexusRow: RunIndex, Sendable {
 }
 
 extension OperationPart {
-    var nexusRows: [NexusRow] { operationRows + run.callbacks.callbackRows }
-
-    private var operationRows: [NexusRow] {
-        run.state.operations.compactMap { operation in
+    var nexusRows: [NexusRow] {
+        let own = open.compactMap { operation in
             dueAttempt(of: operation).map {
                 NexusRow(
                     lane: .init(namespace: run.state.namespace, endpoint: UTF8Key(operation.endpointKey)),
-                    position: TaskPosition(
+                    position: .init(
                         dueMilliseconds: $0.milliseconds, run: run.id.index,
                         scheduledEventID: operation.scheduledEventID),
                     path: "\(operation.scheduled.service)/\(operation.scheduled.operation)".shortened(
                         to: NexusRow.receiverPathByteCountMax))
             }
         }
+        return own + run.callbacks.callbackRows
     }
 }

@@ -1,5 +1,3 @@
-import RaftoralBase
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
@@ -21,7 +19,7 @@ struct NexusTaskCalls {
     func pollNexusTaskQueue(_ call: any ServiceCall, _ request: Temporal.PollNexusTaskQueueRequest) {
         let namespace = workflows.engine.namespaces[request.namespaceName]?.number ?? .max
         for heartbeat in request.workerHeartbeat {
-            workflows.workers.recordLast(heartbeat, in: namespace, now: workflows.node.clock.now)
+            workflows.dispatcher.workers.recordLast(heartbeat, in: namespace, now: workflows.node.clock.now)
         }
         let poller = request.poller(call, .nexus, in: namespace)
         workflows.admitPoll(poller, .nexus, request.deploymentOptions, request.namespaceName) { queues.poll(poller) }

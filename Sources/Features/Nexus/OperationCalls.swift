@@ -20,13 +20,13 @@ struct OperationCalls {
         let problem = RunKind.operation.problem
         workflows.serve(
             Temporal.RequestCancelNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
-            command: { .cancelStandaloneOperation(.init(request: $0)) })
+            command: { .cancelStandaloneOperation(request: $0) })
         workflows.serve(
             Temporal.TerminateNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
-            command: { .terminateStandaloneOperation(.init(request: $0)) })
+            command: { .terminateStandaloneOperation(request: $0) })
         workflows.serve(
             Temporal.DeleteNexusOperationExecutionRequest.self, unless: { problem($0.operationID) },
-            command: { .deleteStandaloneOperation(.init(request: $0)) })
+            command: { .deleteStandaloneOperation(request: $0) })
     }
 
     private func start(_ call: any ServiceCall, _ asked: Temporal.StartNexusOperationExecutionRequest) {

@@ -2,21 +2,14 @@ import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 // What polls, descriptions and lists say of a Nexus operation without a workflow.
 extension OperationPart {
-    private var operation: PendingOperation? { run.state.operations.first ?? run.standaloneOperation.ended.first }
+    private var operation: PendingOperation? { open.first ?? run.standaloneOperation.ended.first }
 
+    /// The statuses of operations and of activities have the same numbers.
     private var operationStatus: Temporal.NexusOperationExecutionStatus {
-        switch run.state.status {
-        case .completed: .completed
-        case .failed: .failed
-        case .canceled: .canceled
-        case .terminated: .terminated
-        case .timedOut: .timedOut
-        default: .running
-        }
+        .init(rawValue: run.asActivity.activityStatus.rawValue)
     }
 
     /// Needs no event.

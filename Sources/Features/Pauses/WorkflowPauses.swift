@@ -1,4 +1,3 @@
-import RaftoralEngine
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows
@@ -7,12 +6,12 @@ import RaftoralWorkflows
 package enum WorkflowPauses: FeatureCalls {
     package static func start(in workflows: Workflows, _ router: Router) {
         router.serve { (call, request: Temporal.PauseWorkflowExecutionRequest) in
-            guard call.accept(request.run) else { return }
-            workflows.execute(.pause(.init(request: request)), in: request.namespaceName, for: call)
+            guard call.accept(request.execution) else { return }
+            workflows.execute(.pause(request: request), in: request.namespaceName, for: call)
         }
         router.serve { (call, request: Temporal.UnpauseWorkflowExecutionRequest) in
-            guard call.accept(request.run) else { return }
-            workflows.execute(.unpause(.init(request: request)), in: request.namespaceName, for: call)
+            guard call.accept(request.execution) else { return }
+            workflows.execute(.unpause(request: request), in: request.namespaceName, for: call)
         }
     }
 }

@@ -23,7 +23,7 @@ package struct QueueCalls: FeatureCalls {
     }
 
     func describeTaskQueue(_ call: any ServiceCall, _ request: Temporal.DescribeTaskQueueRequest) {
-        let name = request.taskQueue?.name ?? ""
+        let name = request.taskQueue.name
         guard call.accept(unless: Validation.queue(name)) else { return }
         if request.versions?.buildIDs.contains(where: { !$0.isEmpty }) == true {
             return call.fail(
@@ -70,7 +70,7 @@ package struct QueueCalls: FeatureCalls {
         let (kind, name): (QueueKind, String) = (
             request.taskQueueType == .activity ? .activity : .workflow, request.namespaceName
         )
-        workflows.execute(.configureQueue(.init(kind: kind, request: request)), in: name, for: call) { _ in
+        workflows.execute(.configureQueue(kind: kind, request: request), in: name, for: call) { _ in
             let settings = workflows.engine.namespaces[name]?.settings(kind, request.taskQueue)
             return Temporal.UpdateTaskQueueConfigResponse(config: settings?.config ?? .init())
         }
@@ -78,7 +78,7 @@ package struct QueueCalls: FeatureCalls {
 
     /// The leader has each queue in one piece.
     func listTaskQueuePartitions(_ call: any ServiceCall, _ request: Temporal.ListTaskQueuePartitionsRequest) {
-        let name = request.taskQueue?.name ?? ""
+        let name = request.taskQueue.name
         guard call.accept(unless: Validation.queue(name)) else { return }
         let whole = [Temporal.TaskQueuePartitionMetadata(key: name, ownerHostName: "\(workflows.node.address)")]
         call.respond(
@@ -107,9 +107,8 @@ package struct QueueCalls: FeatureCalls {
                 var limits = limits
                 for (place, usage) in limits.enumerated() where !usage.limit.taskQueue.isEmpty {
                     let count = try database.number(
-                        "SELECT count(*) FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?",
-                        .integer(Int64(number)), .text(usage.limit.taskQueue),
-                        .integer(Int64(QueueKind.activity.rawValue)))
+                        "SELECT count(*) FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?", .int(number),
+                        .text(usage.limit.taskQueue), .int(QueueKind.activity.rawValue))
                     limits[place].waitingCount = UInt64(clamping: count)
                 }
                 return ListLimitsResponse(limits: limits).encoded()

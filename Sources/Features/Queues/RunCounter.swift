@@ -37,9 +37,8 @@ final class RunCounter: GroupService {
                 AND run > ? AND run < ? ORDER BY run LIMIT ?
                 """,
                 [
-                    .integer(Int64(number)), .text(limit.name), .integer(RunTables.openMilliseconds),
-                    .number(last.rawValue),
-                    .number(limit.countingIndex.rawValue), .integer(Self.runCountMax),
+                    .int(number), .text(limit.name), .integer(RunTables.openMilliseconds), .index(last),
+                    .index(limit.countingIndex), .integer(Self.runCountMax),
                 ]
             ) { LogIndex($0.number(0)) }
         } completion: { [self] result in
@@ -53,7 +52,7 @@ final class RunCounter: GroupService {
             }
             var (leftCount, hasFailed) = (runs.count, false)
             for run in runs {
-                group.propose(.admit(.init(run: run, onlyCounts: true))) { [self] result in
+                group.propose(.admit(run: run, onlyCounts: true)) { [self] result in
                     if case .failure = result { hasFailed = true }
                     leftCount -= 1
                     guard leftCount == 0 else { return }

@@ -41,7 +41,7 @@ final class ResetProposal {
         workflows.runs.find(reset.request.workflowExecution, in: namespace, for: call) { [self] base in
             guard workflows.engine.rules.readsStore else { return collect(base, isBase: true) }
             findChildren(of: base) { [self] in
-                guard base.continuedRunID != nil else { return finish() }
+                guard base.continuedRunID != nil else { return completion(reset) }
                 reset.request.workflowExecution = base.execution
                 collect(after: base)
             }
@@ -125,10 +125,10 @@ final class ResetProposal {
     /// - Parameter remembered: the next run of the chain. It may end, or be forgotten, while the pieces are on their way.
     private func propose(upTo remembered: Temporal.WorkflowExecution?) {
         let bytes = ForgottenRuns(runs: reset.forgotten).encoded()
-        guard bytes.count > pieceByteCount else { return finish() }
+        guard bytes.count > pieceByteCount else { return completion(reset) }
         reset.forgotten = []
         // Joined encodings are read as one message with all runs (protobuf's "Encoding", "Last One Wins").
-        proposePieces(bytes[...]) { [self] in remembered == nil ? finish() : collect(remembered) }
+        proposePieces(bytes[...]) { [self] in remembered == nil ? completion(reset) : collect(remembered) }
     }
 
     /// Proposes one piece at a time, because proposals that are repeated for a new leader may change their order.
@@ -143,6 +143,4 @@ final class ResetProposal {
             proposePieces(rest.dropFirst(pieceByteCount), completion: completion)
         }
     }
-
-    private func finish() { completion(reset) }
 }

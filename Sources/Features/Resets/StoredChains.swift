@@ -33,7 +33,7 @@ struct StoredChains: Sendable {
             SELECT state FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ? AND closed_ms >= ?
             ORDER BY closed_ms \(direction), run \(direction)
             """)
-        try rows.bind([.integer(Int64(namespace)), .text(workflowID), .integer(milliseconds)])
+        try rows.bind([.int(namespace), .text(workflowID), .integer(milliseconds)])
         defer { rows.reset() }
         while try rows.step() {
             if let state = try? ExecutionState(stored: rows.bytes(0)), isWanted(state) { return state }

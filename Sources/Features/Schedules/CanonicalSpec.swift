@@ -56,11 +56,9 @@ extension Temporal.ScheduleSpec {
     private static func each<Part, Checked>(
         _ parts: [Part], _ name: String, _ check: (Part) throws(SpecProblem) -> Checked
     ) throws(SpecProblem) -> [Checked] {
-        var checked: [Checked] = []
-        for (place, part) in parts.enumerated() {
-            checked.append(try SpecProblem.at("\(name)[\(place)]") { () throws(SpecProblem) in try check(part) })
+        try parts.enumerated().map { place, part throws(SpecProblem) in
+            try SpecProblem.at("\(name)[\(place)]") { () throws(SpecProblem) in try check(part) }
         }
-        return checked
     }
 }
 

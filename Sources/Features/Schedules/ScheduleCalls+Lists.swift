@@ -1,10 +1,8 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralStorage
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 // Lists and counts of schedules. They take the filters of lists of runs, and read the state store on another thread.
 extension ScheduleCalls {
@@ -80,16 +78,12 @@ extension ScheduleCalls {
         _ text: String, in name: String, for call: any ServiceCall,
         _ query: @escaping @Sendable (StateDatabase, _ matches: SQL, TimeZones) throws(StorageError) -> [UInt8]
     ) {
-        workflows.read(for: call) { engine in
-            guard let namespace = engine.namespaces[name] else { return call.failForUnknownNamespace(name) }
-            let condition: Condition
-            do throws(FilterProblem) {
-                condition = try Self.condition(text, registered: namespace.record.searchAttributes)
-            } catch {
-                return call.fail(.invalidArgument, error.message)
-            }
-            let (number, zones) = (Int64(namespace.number), engine.zones)
-            let suspects = Self.nearMisses(in: text, registered: namespace.record.searchAttributes)
+        workflows.read(name, for: call) { namespace in
+            let registered = namespace.record.searchAttributes
+            let parsed = Result { () throws(FilterProblem) in try Self.condition(text, registered: registered) }
+            guard let condition = call.accept(parsed) else { return }
+            let (number, zones) = (Int64(namespace.number), workflows.engine.zones)
+            let suspects = Self.nearMisses(in: text, registered: registered)
             workflows.runs.scan(for: call) { database throws(StorageError) -> Result<[UInt8], FilterProblem> in
                 // Schedules may have attributes that nobody has registered.
                 for (name, meant) in suspects {
@@ -105,10 +99,7 @@ extension ScheduleCalls {
                 }
                 return .success(try query(database, "r.namespace = \(number) AND \(condition.sql)", zones))
             } completion: { result in
-                switch result {
-                case .success(let bytes): call.respond(bytes)
-                case .failure(let problem): call.fail(.invalidArgument, problem.message)
-                }
+                if let bytes = call.accept(result) { call.respond(bytes) }
             }
         }
     }

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
@@ -23,7 +22,7 @@ struct ScheduleCalls {
         router.serve(createSchedule)
         router.serve(updateSchedule)
         router.serve(patchSchedule)
-        workflows.serve(Temporal.DeleteScheduleRequest.self) { .deleteSchedule(.init(scheduleID: $0.scheduleID)) }
+        workflows.serve(Temporal.DeleteScheduleRequest.self) { .deleteSchedule(scheduleID: $0.scheduleID) }
         router.serve(describeSchedule)
         router.serve(listScheduleMatchingTimes)
         router.serve(listSchedules)
@@ -137,7 +136,7 @@ struct ScheduleCalls {
         start.shortenDurations()
         definition.action.retryPolicy = start.retryPolicy
         guard action.taskQueue?.name == Execution.functionQueue else { return nil }
-        let type = action.workflowType?.name ?? ""
+        let type = action.workflowType.name
         guard let version = workflows.highestVersion(of: type) else {
             return "node \(workflows.node.id) has no Swift workflow '\(type)': check the name, or register it"
         }

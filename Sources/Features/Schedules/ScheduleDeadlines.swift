@@ -1,6 +1,3 @@
-import RaftoralBase
-import RaftoralCluster
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralTelemetry
 import RaftoralWorkflows
@@ -69,7 +66,7 @@ extension Workflows {
         var command = ExecutionCommand.AdvanceSchedule(
             scheduleID: schedule.id, workflowID: target, runID: node.makeRunID())
         if definition.functionVersion > 0 {
-            command.functionVersion = highestVersion(of: definition.action.workflowType?.name ?? "") ?? 0
+            command.functionVersion = highestVersion(of: definition.action.workflowType.name) ?? 0
             (command.owner, command.ownerIncarnation) = (node.id, node.incarnation)
         }
         group.propose(.advanceSchedule(command), in: namespace.name) { completion((try? $0.get()) == .done) }

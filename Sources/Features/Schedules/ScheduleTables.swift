@@ -57,7 +57,7 @@ enum ScheduleTables {
     private static func write(_ schedule: Schedule?, _ parts: Parts, as number: LogIndex, in database: StateDatabase)
         throws(StorageError)
     {
-        let key = StateValue.number(number.rawValue)
+        let key = StateValue.index(number)
         if parts.contains(.attributes) {
             try database.execute("DELETE FROM schedule_attributes WHERE schedule = ?", key)
         }
@@ -68,7 +68,7 @@ enum ScheduleTables {
         }
         try database.execute(
             "INSERT INTO schedules VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE SET progress = excluded.progress", key,
-            .integer(Int64(schedule.namespace)), .text(schedule.id), .bytes(schedule.progress.encoded()))
+            .int(schedule.namespace), .text(schedule.id), .bytes(schedule.progress.encoded()))
         if parts.contains(.definition) {
             try database.execute(
                 "INSERT OR REPLACE INTO schedule_definitions VALUES (?, ?)", key, .bytes(schedule.storedDefinition))

@@ -1,6 +1,4 @@
-import RaftoralBase
 import RaftoralEngine
-import RaftoralTemporalMessages
 
 /// A schedule that starts nothing, although no operator has paused it.
 struct ScheduleTrouble: Equatable, Sendable {

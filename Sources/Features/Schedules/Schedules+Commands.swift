@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
@@ -108,9 +107,8 @@ extension Schedules: Scheduler {
         guard engine.zones.rules(of: definition.spec.timezoneName) != nil else { throw .outdated }
         var start = definition.action.request
         start.addAttributes(scheduleID: id, nominalSeconds: 0)
-        if let problem = engine.problem(in: definition.searchAttributes) ?? engine.problem(in: start.searchAttributes) {
-            throw .invalid(problem)
-        }
+        try Validation.refuse(for: engine.problem(in: definition.searchAttributes))
+        try Validation.refuse(for: engine.problem(in: start.searchAttributes))
         var typed = definition
         typed.searchAttributes?.clean(engine.searchAttributes, engine.rules)
         typed.action.searchAttributes?.clean(engine.searchAttributes, engine.rules)
@@ -160,11 +158,11 @@ extension Schedules: Scheduler {
             var request = Temporal.RequestCancelWorkflowExecutionRequest(
                 workflowExecution: execution, identity: identity)
             (request.firstExecutionRunID, request.reason) = (run.firstRunID, "cancelled by schedule overlap policy")
-            ending = .cancel(.init(request: request))
+            ending = .cancel(request: request)
         case .terminate(let run):
             var request = Temporal.TerminateWorkflowExecutionRequest(workflowExecution: execution, identity: identity)
             (request.firstExecutionRunID, request.reason) = (run.firstRunID, "terminated by schedule overlap policy")
-            ending = .terminate(.init(request: request))
+            ending = .terminate(request: request)
         case nil: break
         }
         if isOverfull { schedule.progress.recent = schedule.progress.recent.suffix(1) }
@@ -182,16 +180,11 @@ extension Schedules: Scheduler {
         schedule.progress.running = nil
         schedule.progress.unblock()
         let before = schedule.outcome
-        switch run.history.event(run.history.count)?.attributes {
+        switch run.history.last {
         case .workflowExecutionCompletedEventAttributes(let end): schedule.outcome = .init(result: end.result)
         case .workflowExecutionFailedEventAttributes(let end): schedule.outcome.failure = end.failure
         case .workflowExecutionTimedOutEventAttributes:
-            let timeout = Temporal.TimeoutFailureInfo(timeoutType: .startToClose)
-            schedule.outcome.failure =
-                Temporal.Failure(
-                    message: "workflow timeout", source: "Server", failureInfo: .timeoutFailureInfo(timeout)
-                )
-                .encoded()
+            schedule.outcome.failure = Temporal.Failure.ofWorkflowTimeout.encoded()
         default: break
         }
         if isOverfull, schedule.outcome.byteCount > before.byteCount { schedule.outcome = .init() }

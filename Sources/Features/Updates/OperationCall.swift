@@ -39,11 +39,8 @@ final class OperationCall: WrappingCall {
             case .start: [reason, aborted]
             case .update(let hasStarted): [hasStarted ? Status() : aborted, reason]
             }
-        wrapped.fail(
-            GRPCStatus(status.code, message),
-            details: StatusDetails(
-                "temporal.api.errordetails.v1.MultiOperationExecutionFailure",
-                Temporal.MultiOperationExecutionFailure(statuses: statuses).encoded()))
+        let failure = Temporal.MultiOperationExecutionFailure(statuses: statuses)
+        wrapped.fail(GRPCStatus(status.code, message), details: StatusDetails(failure))
     }
 
     /// Answers a request that has failed its check or its decoding. As for every method, the message names the field.

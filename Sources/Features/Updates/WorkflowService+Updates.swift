@@ -30,12 +30,12 @@ extension WorkflowService {
     /// Has one run of the chain answer the update, however often the call is repeated.
     private func send(_ update: Temporal.Request, to run: Execution, _ call: any ServiceCall) {
         guard !call.isCancelled else { return }
-        if run.updates.inherits(update: update.meta?.updateID ?? "", workflows.engine.rules),
+        if run.updates.inherits(update: update.meta?.updateID ?? "", engine.rules),
             let previous = run.swift.previousRunID
         {
             return find(previous, beside: run, call) { send(update, to: $0, call) }
         }
-        propose(.update(.init(request: .init(workflowExecution: run.execution, request: update))), to: run, call) {
+        propose(.update(request: .init(workflowExecution: run.execution, request: update)), to: run, call) {
             send(update, to: $0, call)
         } applied: {
             runs.find(.index(run.id.index), in: namespace, for: call) { run in
@@ -47,7 +47,7 @@ extension WorkflowService {
 
     /// Returns false if the run has not answered yet.
     private func answer(_ update: Temporal.Request, of run: Execution, _ call: any ServiceCall) -> Bool {
-        let (updateID, rules) = (update.meta?.updateID ?? "", workflows.engine.rules)
+        let (updateID, rules) = (update.meta?.updateID ?? "", engine.rules)
         let eventID = run.updates.outcomeEventID(ofUpdate: updateID, rules)
         guard run.history.has(eventID) else {
             runs.withEvents(of: run, from: eventID, byteCountMax: 0, for: call) { _ = answer(update, of: run, call) }

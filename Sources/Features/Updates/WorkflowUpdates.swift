@@ -9,7 +9,10 @@ import RaftoralWorkflows
 /// Serves the updates of both APIs. An update is part of its run.
 package enum WorkflowUpdates: FeatureCalls {
     package static func start(in workflows: Workflows, _ router: Router) {
-        UpdateCalls(workflows: workflows).register(on: router)
+        let calls = UpdateCalls(workflows: workflows)
+        calls.serve(UpdateCalls.updateWorkflowExecution, on: router)
+        calls.serve(UpdateCalls.pollUpdate, on: router)
+        calls.serve(UpdateCalls.executeMultiOperation, on: router).refuse = OperationCall.refuse
         WorkflowService(workflows: workflows).serve(WorkflowService.update, on: router)
     }
 }
@@ -27,12 +30,6 @@ struct UpdateCalls: NamespaceService {
 
     typealias Stage = Temporal.UpdateWorkflowExecutionLifecycleStage
     typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
-
-    func register(on router: Router) {
-        serve(Self.updateWorkflowExecution, on: router)
-        serve(Self.pollWorkflowExecutionUpdate, on: router)
-        serve(Self.executeMultiOperation, on: router).refuse = OperationCall.refuse
-    }
 
     func updateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution), call.accept(unless: request.problem),
@@ -60,7 +57,7 @@ struct UpdateCalls: NamespaceService {
         _ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds?,
         _ response: @escaping StageAnswer
     ) {
-        dispatcher.propose(.update(.init(request: request)), in: namespace) { result in
+        dispatcher.propose(.update(request: request), in: namespace) { result in
             guard let result = call.succeeded(result), case .updating(let run) = result else { return }
             awaitUpdate(request.updateID, of: run, until: request.wantedStage, by: end, call, response) {
                 update(call, request, by: end, response)
@@ -68,9 +65,7 @@ struct UpdateCalls: NamespaceService {
         }
     }
 
-    func pollWorkflowExecutionUpdate(
-        _ call: any ServiceCall, _ request: Temporal.PollWorkflowExecutionUpdateRequest
-    ) {
+    func pollUpdate(_ call: any ServiceCall, _ request: Temporal.PollWorkflowExecutionUpdateRequest) {
         let updateID = request.updateRef?.updateID ?? ""
         workflows.read(request.updateRef?.workflowExecution, in: namespace, for: call) { run in
             let wanted = request.waitPolicy?.lifecycleStage ?? .unspecified
@@ -80,7 +75,7 @@ struct UpdateCalls: NamespaceService {
             ) { run, stage, outcome in
                 Temporal.PollWorkflowExecutionUpdateResponse(
                     outcome: outcome, stage: stage,
-                    updateRef: Temporal.UpdateRef(workflowExecution: run.execution, updateID: updateID),
+                    updateRef: .init(workflowExecution: run.execution, updateID: updateID),
                     propagatedNexusSerializationContext: run.updates.nexusContext(ofUpdate: updateID, engine.rules))
             } again: {
                 call.fail(.notFound, "update \"\(updateID)\" not found")
@@ -204,9 +199,8 @@ extension Execution {
         _ rules: Rules
     ) -> Temporal.UpdateWorkflowExecutionResponse {
         let isRejected = self.updates.stage(ofUpdate: request.updateID, rules) == .unknown
-        return Temporal.UpdateWorkflowExecutionResponse(
-            updateRef: Temporal.UpdateRef(workflowExecution: execution, updateID: request.updateID), outcome: outcome,
-            stage: stage,
+        return .init(
+            updateRef: .init(workflowExecution: execution, updateID: request.updateID), outcome: outcome, stage: stage,
             link: isRejected
                 ? link(reason: "Update rejected")
                 : execution.link(

@@ -45,7 +45,7 @@ enum AttributeIndex: RunIndex {
         let before = old?.listedAttributes?.indexedFields ?? [:]
         let after = new.listedAttributes?.indexedFields ?? [:]
         guard !before.isEmpty || !after.isEmpty else { return }
-        let (run, end) = (StateValue.number(run.rawValue), StateValue.integer(new.listedEndMilliseconds))
+        let (run, end) = (StateValue.index(run), StateValue.integer(new.listedEndMilliseconds))
         func changed(_ fields: [String: Temporal.Payload], from others: [String: Temporal.Payload]) -> [(
             key: String, value: Temporal.Payload
         )] {
@@ -62,14 +62,13 @@ enum AttributeIndex: RunIndex {
             for (form, value) in values(of: payload) {
                 try database.execute(
                     "INSERT OR IGNORE INTO run_attributes VALUES (?, ?, ?, ?, ?, ?)", run, .text(name),
-                    .integer(form.rawValue), value,
-                    .integer(Int64(new.section)), end)
+                    .integer(form.rawValue), value, .int(new.section), end)
             }
         }
     }
 
     static func remove(_ run: LogIndex, in database: StateDatabase) throws(StorageError) {
-        try database.execute("DELETE FROM run_attributes WHERE run = ?", .number(run.rawValue))
+        try database.execute("DELETE FROM run_attributes WHERE run = ?", .index(run))
     }
 
     static func values(of payload: Temporal.Payload) -> [(Form, StateValue)] {
@@ -101,8 +100,7 @@ enum AttributeIndex: RunIndex {
         -> Bool
     {
         try database.number(
-            "SELECT 1 FROM run_attributes WHERE namespace = ? AND name = ? LIMIT 1", .integer(Int64(namespace)),
-            .text(name)) == 1
+            "SELECT 1 FROM run_attributes WHERE namespace = ? AND name = ? LIMIT 1", .int(namespace), .text(name)) == 1
     }
 
     /// Seeks from name to name, and reads one row of each.
@@ -110,7 +108,7 @@ enum AttributeIndex: RunIndex {
         var names: [String] = []
         let sql = "SELECT name FROM run_attributes WHERE namespace = ? AND name > ? ORDER BY name LIMIT 1"
         while names.count < nameCountMax,
-            let name = try database.first(sql, [.integer(Int64(namespace)), .text(names.last ?? "")], { $0.text(0) })
+            let name = try database.first(sql, [.int(namespace), .text(names.last ?? "")], { $0.text(0) })
         {
             names.append(name)
         }

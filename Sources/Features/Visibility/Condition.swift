@@ -2,7 +2,6 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralStorage
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 /// A filter whose names and values have been checked. Values have the units of the tables.
 typealias Condition = Logic<Term>
@@ -56,7 +55,7 @@ extension Logic<Term> {
     static func column(_ column: Column, is text: String) -> Self { .column(column, .oneOf([.text(text)])) }
 
     static func status(in statuses: [Temporal.WorkflowExecutionStatus], isNegated: Bool = false) -> Self {
-        .column(.status, .oneOf(statuses.map { .integer(Int64($0.rawValue)) }), isNegated: isNegated)
+        .column(.status, .oneOf(statuses.map { .int($0.rawValue) }), isNegated: isNegated)
     }
 }
 
@@ -194,7 +193,7 @@ extension FilterSyntax.Literal {
 
     fileprivate func value(of column: Column) -> StateValue? {
         switch (column, self) {
-        case (.status, _): status.map { .integer(Int64($0)) }
+        case (.status, _): status.map { .int($0) }
         case (.start, .integer(let count)), (.execution, .integer(let count)), (.close, .integer(let count)),
             (.duration, .integer(let count)):
             .milliseconds(count, per: 1_000_000)

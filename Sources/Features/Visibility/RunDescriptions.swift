@@ -3,7 +3,6 @@ import RaftoralEngineMessages
 import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 extension VisibilityCalls {
     func describeWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DescribeWorkflowExecutionRequest) {
@@ -15,18 +14,16 @@ extension Execution {
     /// Lists show this part of the description.
     var info: Temporal.WorkflowExecutionInfo {
         let closed = state.closedMilliseconds
-        return Temporal.WorkflowExecutionInfo(
-            execution: execution, type: request.workflowType,
-            startTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
-            closeTime: isRunning ? nil : Temporal.Timestamp(milliseconds: closed), status: shownStatus,
+        return .init(
+            execution: execution, type: request.workflowType, startTime: .init(milliseconds: state.startedMilliseconds),
+            closeTime: isRunning ? nil : .init(milliseconds: closed), status: shownStatus,
             historyLength: isRunning ? lastingEventCount : state.eventCount,
             parentNamespaceID: state.parent == nil ? "" : namespaceID, parentExecution: state.parent?.execution,
-            executionTime: Temporal.Timestamp(milliseconds: state.executionMilliseconds),
-            memo: request.memo?.encoded() ?? [], searchAttributes: shownSearchAttributes?.encoded() ?? [],
-            taskQueue: request.taskQueue?.name ?? "", stateTransitionCount: state.transitionCount,
+            executionTime: .init(milliseconds: state.executionMilliseconds), memo: request.memo?.encoded() ?? [],
+            searchAttributes: shownSearchAttributes?.encoded() ?? [], taskQueue: request.taskQueue.name,
+            stateTransitionCount: state.transitionCount,
             historySizeBytes: isRunning ? Int64(history.byteCount) : state.historyByteCount,
-            executionDuration: isRunning
-                ? nil : Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds)),
+            executionDuration: isRunning ? nil : .init(milliseconds: max(0, closed - state.executionMilliseconds)),
             rootExecution: root, firstRunID: state.firstRunID, priority: request.priority,
             versioningInfo: version.current?.info(with: workflowTask.pending)?.encoded() ?? [],
             workerDeploymentName: version.current?.deploymentName ?? "",
@@ -51,22 +48,21 @@ extension Execution {
         info.mostRecentWorkerVersionStamp = reset.points.prefix(Int(reset.buildNumber)).last.map {
             Temporal.WorkerVersionStamp(buildID: $0.buildID)
         }
-        return Temporal.DescribeWorkflowExecutionResponse(
-            executionConfig: Temporal.WorkflowExecutionConfig(
-                taskQueue: Temporal.TaskQueue(name: request.taskQueue?.name ?? "", kind: .normal),
-                workflowExecutionTimeout: request.workflowExecutionTimeout,
+        return .init(
+            executionConfig: .init(
+                taskQueue: .normal(request.taskQueue.name), workflowExecutionTimeout: request.workflowExecutionTimeout,
                 workflowRunTimeout: request.effectiveRunTimeout,
-                defaultWorkflowTaskTimeout: Temporal.Duration(milliseconds: workflowTask.timeout),
+                defaultWorkflowTaskTimeout: .init(milliseconds: workflowTask.timeout),
                 userMetadata: request.userMetadata),
             workflowExecutionInfo: info, pendingActivities: describedActivities,
             pendingChildren: children.open.map(\.info),
             pendingWorkflowTask: workflowTask.pending?.info,
-            workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo(
+            workflowExtendedInfo: .init(
                 executionExpirationTime: executionTimeout == 0
-                    ? nil : Temporal.Timestamp(milliseconds: state.chainExpiresMilliseconds),
+                    ? nil : .init(milliseconds: state.chainExpiresMilliseconds),
                 runExpirationTime: .at(state.expiresMilliseconds) ?? .never,
                 cancelRequested: state.isCancelRequested,
-                originalStartTime: Temporal.Timestamp(milliseconds: state.startedMilliseconds),
+                originalStartTime: .init(milliseconds: state.startedMilliseconds),
                 resetRunID: state.resetRunID, requestIDInfos: requestIDs,
                 pauseInfo: pause.current.map {
                     .init(identity: $0.identity, pausedTime: .init(milliseconds: $0.milliseconds), reason: $0.reason)
@@ -96,7 +92,7 @@ extension Temporal.Timestamp {
 
 extension PendingChild {
     fileprivate var info: Temporal.PendingChildExecutionInfo {
-        Temporal.PendingChildExecutionInfo(
+        .init(
             workflowID: execution.workflowID, runID: execution.runID, workflowTypeName: workflowType,
             initiatedID: initiatedEventID, parentClosePolicy: parentClosePolicy)
     }
@@ -104,10 +100,9 @@ extension PendingChild {
 
 extension PendingWorkflowTask {
     fileprivate var info: Temporal.PendingWorkflowTaskInfo {
-        Temporal.PendingWorkflowTaskInfo(
-            state: startedIndex > 0 ? .started : .scheduled,
-            scheduledTime: Temporal.Timestamp(milliseconds: scheduledMilliseconds),
-            originalScheduledTime: Temporal.Timestamp(milliseconds: originalScheduledMilliseconds),
+        .init(
+            state: startedIndex > 0 ? .started : .scheduled, scheduledTime: .init(milliseconds: scheduledMilliseconds),
+            originalScheduledTime: .init(milliseconds: originalScheduledMilliseconds),
             startedTime: startedIndex > 0 ? Temporal.Timestamp(milliseconds: startedMilliseconds) : nil,
             attempt: attempt)
     }

@@ -36,12 +36,8 @@ struct RunPlanner {
     }
 
     var everything: RunSource {
-        RunSource(
-            ranges: [
-                .init(
-                    rows: "FROM run_states INDEXED BY states_by_end WHERE namespace = \(search.namespace)",
-                    isOrdered: true)
-            ], count: total)
+        let rows: SQL = "FROM run_states INDEXED BY states_by_end WHERE namespace = \(search.namespace)"
+        return RunSource(ranges: [.init(rows: rows, isOrdered: true)], count: total)
     }
 
     /// The smallest source, and the smallest one that is ordered.

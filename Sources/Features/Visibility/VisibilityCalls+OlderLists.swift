@@ -1,11 +1,10 @@
 import RaftoralOperatorMessages
 import RaftoralRouter
-import RaftoralStorage
 import RaftoralTemporalMessages
 
 // The list calls that Temporal had before `ListWorkflowExecutions`. The Go and Java SDKs still offer them.
 extension VisibilityCalls {
-    func listOpenWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ListOpenWorkflowExecutionsRequest) {
+    func listOpen(_ call: any ServiceCall, _ request: Temporal.ListOpenWorkflowExecutionsRequest) {
         guard call.accept(unless: request.startTimeFilter?.problem) else { return }
         var conditions = [Condition.status(in: [.running])] + (request.startTimeFilter?.conditions(.start) ?? [])
         switch request.filters {
@@ -18,9 +17,7 @@ extension VisibilityCalls {
             for: call)
     }
 
-    func listClosedWorkflowExecutions(
-        _ call: any ServiceCall, _ request: Temporal.ListClosedWorkflowExecutionsRequest
-    ) {
+    func listClosed(_ call: any ServiceCall, _ request: Temporal.ListClosedWorkflowExecutionsRequest) {
         guard call.accept(unless: request.startTimeFilter?.problem) else { return }
         if case .statusFilter(let filter) = request.filters, filter.status == .unspecified || filter.status == .running
         {
@@ -40,11 +37,8 @@ extension VisibilityCalls {
     }
 
     func scanWorkflowExecutions(_ call: any ServiceCall, _ request: Temporal.ScanWorkflowExecutionsRequest) {
-        listWorkflowExecutions(
-            call,
-            .init(
-                namespace: request.namespace, pageSize: request.pageSize, nextPageToken: request.nextPageToken,
-                query: request.query))
+        guard let filter = filter(request.query, call) else { return }
+        list(filter, in: request.namespaceName, pageSize: request.pageSize, token: request.nextPageToken, for: call)
     }
 }
 

@@ -1,14 +1,9 @@
-import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralTemporalMessages
 
 // The names and types of search attributes, for those who build filters from them. A run may have others, too.
 extension VisibilityCalls {
-    private static let types: [Temporal.IndexedValueType] = [
-        .text, .keyword, .int, .double, .bool, .datetime, .keywordList,
-    ]
-
     private static func problem(changing names: [String]) -> String? {
         if names.isEmpty { return "SearchAttributes are not set on request." }
         return names.filter { Column(rawValue: $0) != nil }.min().map {
@@ -33,7 +28,7 @@ extension VisibilityCalls {
     }
 
     func addSearchAttributes(_ call: any ServiceCall, _ request: Temporal.AddSearchAttributesRequest) {
-        let untyped = request.searchAttributes.filter { !Self.types.contains($0.value) }.keys.min()
+        let untyped = request.searchAttributes.filter { $0.value.name == nil }.keys.min()
         // Programs for earlier releases register Temporal's predefined attributes, which does no harm.
         let retyped = request.searchAttributes.filter { AttributeNames.system[$0.key] ?? $0.value != $0.value }.keys
             .min()
@@ -42,9 +37,7 @@ extension VisibilityCalls {
             ?? untyped.map { "search attribute \($0) has no known type: give it one, such as Keyword" }
             ?? retyped.map { "search attribute \($0) is built in with another type: use another name" }
         guard call.accept(unless: problem) else { return }
-        workflows.execute(
-            .searchAttributes(.init(added: request.searchAttributes)), in: request.namespaceName, for: call
-        )
+        workflows.execute(.searchAttributes(added: request.searchAttributes), in: request.namespaceName, for: call)
     }
 
     func removeSearchAttributes(_ call: any ServiceCall, _ request: Temporal.RemoveSearchAttributesRequest) {
@@ -54,8 +47,6 @@ extension VisibilityCalls {
         if unregistered.count == request.searchAttributes.count {
             guard call.accept(unless: Self.problem(changing: unregistered)) else { return }
         }
-        workflows.execute(
-            .searchAttributes(.init(removed: request.searchAttributes)), in: request.namespaceName, for: call
-        )
+        workflows.execute(.searchAttributes(removed: request.searchAttributes), in: request.namespaceName, for: call)
     }
 }

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralEngine
 import RaftoralOperatorMessages
 import RaftoralRouter
 import RaftoralStorage
@@ -15,33 +14,21 @@ extension VisibilityCalls {
     private var now: Nanoseconds { workflows.node.clock.now }
 
     /// Nil: the call has failed.
-    private func number(of name: String, _ call: any ServiceCall) -> Namespace.Number? {
-        let number = workflows.engine.namespaces[name]?.number
-        if number == nil { call.failForUnknownNamespace(name) }
-        return number
-    }
-
-    /// Nil: the call has failed.
     private func workers(_ query: String, after key: String = "", in name: String, _ call: any ServiceCall)
         -> [WorkerList.Worker]?
     {
-        guard let namespace = number(of: name, call) else { return nil }
-        do throws(FilterProblem) {
-            let condition = try Condition(workers: query)
-            return workflows.workers.workers(after: key, in: namespace, now: now).filter {
-                condition.holds($0.heartbeat.matches)
-            }
-        } catch {
-            call.fail(.invalidArgument, error.message)
-            return nil
-        }
+        guard let namespace = workflows.namespace(name, for: call)?.number,
+            let condition = call.accept(Result { () throws(FilterProblem) in try Condition(workers: query) })
+        else { return nil }
+        let all = workflows.dispatcher.workers.workers(after: key, in: namespace, now: now)
+        return all.filter { condition.holds($0.heartbeat.matches) }
     }
 
     func recordWorkerHeartbeat(_ call: any ServiceCall, _ request: Temporal.RecordWorkerHeartbeatRequest) {
-        guard let namespace = number(of: request.namespaceName, call) else { return }
+        guard let namespace = workflows.namespace(request.namespaceName, for: call)?.number else { return }
         do throws(GRPCStatus) {
             for heartbeat in request.workerHeartbeat {
-                try workflows.workers.record(heartbeat, in: namespace, now: now)
+                try workflows.dispatcher.workers.record(heartbeat, in: namespace, now: now)
             }
             call.respond(Temporal.RecordWorkerHeartbeatResponse())
         } catch {
@@ -67,8 +54,9 @@ extension VisibilityCalls {
     }
 
     func describeWorker(_ call: any ServiceCall, _ request: Temporal.DescribeWorkerRequest) {
-        guard let namespace = number(of: request.namespaceName, call) else { return }
-        guard let worker = workflows.workers.worker(request.workerInstanceKey, in: namespace, now: now) else {
+        guard let namespace = workflows.namespace(request.namespaceName, for: call)?.number else { return }
+        guard let worker = workflows.dispatcher.workers.worker(request.workerInstanceKey, in: namespace, now: now)
+        else {
             return call.fail(
                 .notFound,
                 "worker '\(request.workerInstanceKey)' has sent no heartbeat lately: see 'temporal worker list'")
@@ -129,11 +117,11 @@ extension Temporal.WorkerHeartbeat {
     }
 
     fileprivate var listed: Temporal.WorkerListInfo {
-        Temporal.WorkerListInfo(
+        .init(
             workerInstanceKey: workerInstanceKey, workerIdentity: workerIdentity, taskQueue: taskQueue,
             deploymentVersion: deploymentVersion, sdkName: sdkName, sdkVersion: sdkVersion, status: status,
-            startTime: startTime,
-            hostName: hostInfo?.hostName ?? "", workerGroupingKey: hostInfo?.workerGroupingKey ?? "",
-            processID: hostInfo?.processID ?? "", plugins: plugins, drivers: drivers)
+            startTime: startTime, hostName: hostInfo?.hostName ?? "",
+            workerGroupingKey: hostInfo?.workerGroupingKey ?? "", processID: hostInfo?.processID ?? "",
+            plugins: plugins, drivers: drivers)
     }
 }

@@ -1,5 +1,3 @@
-import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralOperatorMessages
@@ -25,8 +23,8 @@ struct VisibilityCalls {
         router.serve(listWorkflows)
         router.serve(listWorkflowExecutions)
         router.serve(countWorkflowExecutions)
-        router.serve(listOpenWorkflowExecutions)
-        router.serve(listClosedWorkflowExecutions)
+        router.serve(listOpen)
+        router.serve(listClosed)
         router.serve(scanWorkflowExecutions)
         router.serve(getSearchAttributes)
         router.serve(listSearchAttributes)
@@ -77,10 +75,8 @@ struct VisibilityCalls {
             var response = Temporal.CountWorkflowExecutionsResponse(count: counts.values.reduce(0, +))
             guard filter.isGroupedByStatus else { return response.encoded() }
             response.groups = counts.ordered { $0.key < $1.key }.map { status, count in
-                let value = Temporal.Payload(
-                    metadata: ["encoding": Array("json/plain".utf8), "type": Array("Keyword".utf8)],
-                    data: Array("\"\(Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: status)).name)\"".utf8))
-                return .init(groupValues: [value], count: count)
+                let name = Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: status)).name
+                return .init(groupValues: [.init(text: name, type: "Keyword")], count: count)
             }
             return response.encoded()
         }
@@ -114,10 +110,7 @@ struct VisibilityCalls {
                 case .failure(let problem): return .failure(problem)
                 }
             } completion: { result in
-                switch result {
-                case .success(let output): completion(output)
-                case .failure(let problem): call.fail(.invalidArgument, problem.message)
-                }
+                call.accept(result).map(completion)
             }
         }
         let reasonCount = filter.root.terms.count { WaitColumn(name: $0.name) == .reason }
@@ -135,16 +128,17 @@ struct VisibilityCalls {
 
     /// Nil: the call has failed.
     func filter(_ query: String, _ call: any ServiceCall) -> FilterSyntax? {
-        do throws(FilterProblem) {
-            return try FilterSyntax(query)
-        } catch {
-            call.fail(.invalidArgument, error.message)
-            return nil
-        }
+        call.accept(Result { () throws(FilterProblem) in try FilterSyntax(query) })
     }
 }
 
 extension ServiceCall {
+    /// Returns nil after it has refused the call for a mistake in its filter.
+    func accept<Value>(_ result: Result<Value, FilterProblem>) -> Value? {
+        if case .failure(let problem) = result { fail(.invalidArgument, problem.message) }
+        return try? result.get()
+    }
+
     func refusePageToken(of list: String) {
         fail(.invalidArgument, "next_page_token is not from a list of \(list): begin again without a token")
     }

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralClusterClient
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralStorage
@@ -65,11 +64,8 @@ extension Logic<Term> {
         case .all(let parts), .any(let parts):
             let conditions = parts.compactMap(\.waitSQL)
             guard !parts.isEmpty, conditions.count == parts.count else { return nil }
-            return if case .all = self {
-                "(\(conditions, separator: " AND "))"
-            } else {
-                "(\(conditions, separator: " OR "))"
-            }
+            let separator: StaticString = if case .all = self { " AND " } else { " OR " }
+            return "(\(conditions, separator: separator))"
         }
     }
 }

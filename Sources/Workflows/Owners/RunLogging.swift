@@ -1,5 +1,4 @@
 import Logging
-import RaftoralBase
 import RaftoralModel
 import RaftoralTelemetry
 

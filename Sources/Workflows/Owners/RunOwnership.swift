@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralCluster
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralModel
@@ -59,7 +58,7 @@ final class RunOwnership {
                 return
             }
             // Without it, the run is only executed once more after a restart.
-            group.propose(.park(.init(run: id.index, eventCount: run.history.count))) { _ in }
+            group.propose(.park(run: id.index, eventCount: run.history.count)) { _ in }
         }
         runtime.onTrouble = { run, position, reported in
             guard machine.engine.rules.readsStore else { return }

@@ -36,9 +36,8 @@ extension CommandResult {
         case .refused(let refusal): refusal.status
         case .duplicate:
             GRPCStatus(
-                code: .unavailable,
-                message: "the command took effect, but its answer was lost: repeat it with the same request_id")
-        default: GRPCStatus(code: .internalError, message: "unexpected result \(self)")
+                .unavailable, "the command took effect, but its answer was lost: repeat it with the same request_id")
+        default: GRPCStatus(.internalError, "unexpected result \(self)")
         }
     }
 }

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
@@ -51,7 +50,7 @@ extension WorkflowService {
         _ command: ExecutionCommand, to run: Execution, _ call: any ServiceCall, again: @escaping (Execution) -> Void,
         applied: @escaping () -> Void
     ) {
-        workflows.dispatcher.propose(command, in: namespace) { result in
+        dispatcher.propose(command, in: namespace) { result in
             guard run.isSwiftWorkflow, case .success(.refused(.notFound(let reason))) = result else {
                 if call.succeeded(result) != nil { applied() }
                 return

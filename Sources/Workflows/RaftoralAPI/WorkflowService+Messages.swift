@@ -2,7 +2,6 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
-import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
 
@@ -16,7 +15,7 @@ extension WorkflowService {
             let signal = Temporal.SignalWorkflowExecutionRequest(
                 workflowExecution: run.execution, signalName: request.name, input: run.arguments(request.value),
                 identity: "raftoral", requestID: request.requestID)
-            propose(.signal(.init(request: signal)), to: run, call, again: send) {
+            propose(.signal(request: signal), to: run, call, again: send) {
                 call.respond(SignalWorkflowResponse())
             }
         }
@@ -30,13 +29,13 @@ extension WorkflowService {
                 workflowExecution: run.execution, identity: "raftoral", reason: request.reason)
             // The run may continue as new before the command is applied.
             if run.isSwiftWorkflow, run.isRunning { cancel.firstExecutionRunID = run.state.firstRunID }
-            execute(.cancel(.init(request: cancel)), for: call)
+            execute(.cancel(request: cancel), for: call)
         }
     }
 
     func delete(_ call: any ServiceCall, _ request: DeleteWorkflowRequest) {
         find(request, call) { run in
-            execute(.delete(.init(execution: run.execution)), for: call)
+            execute(.delete(execution: run.execution), for: call)
         }
     }
 
@@ -49,7 +48,7 @@ extension WorkflowService {
             }
             guard run.isRunning else { return respond(run) }
             let reason = request.reason.replacing("\0", with: "\u{FFFD}")
-            do throws(CommandRejection) { try workflows.engine.limits.require(failure: reason) } catch {
+            do throws(CommandRejection) { try engine.limits.require(failure: reason) } catch {
                 return call.fail(error.status)
             }
             if let outline = run.outline {
@@ -57,7 +56,7 @@ extension WorkflowService {
             }
             let command = Temporal.TerminateWorkflowExecutionRequest(
                 workflowExecution: run.execution, reason: reason, identity: "raftoral")
-            workflows.dispatcher.propose(.terminate(.init(request: command)), in: namespace) { result in
+            dispatcher.propose(.terminate(request: command), in: namespace) { result in
                 if case .failure(let failure) = result { return call.fail(failure) }
                 // The run may have ended otherwise meanwhile, or have continued as new.
                 runs.find(.index(run.id.index), in: namespace, for: call) { ended in

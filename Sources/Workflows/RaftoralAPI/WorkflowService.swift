@@ -1,9 +1,7 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
-import RaftoralProtobuf
 import RaftoralRouter
 
 /// `raftoral.WorkflowService`. It starts Swift workflows, and finds the runs of both kinds.
@@ -90,7 +88,7 @@ package struct WorkflowService: NamespaceService {
     }
 
     /// The runs that an entry has read stay in memory until its caller has the answer.
-    private func uuid(of run: RunID) -> String? { workflows.engine.run(run.index)?.state.runID }
+    private func uuid(of run: RunID) -> String? { engine.run(run.index)?.state.runID }
 
     private func uuidNote(for result: CommandResult) -> String {
         switch result {
@@ -102,7 +100,7 @@ package struct WorkflowService: NamespaceService {
 
     /// False: the call has failed.
     private func accept(_ options: RunOptions, _ call: any ServiceCall) -> Bool {
-        guard workflows.engine.rules.readsStore else {
+        guard engine.rules.readsStore else {
             call.fail(
                 .unavailable,
                 "a start has no options before all nodes of the cluster run version \(Version.text) or later")
@@ -180,14 +178,13 @@ extension WorkflowSummary {
     package init(_ run: Execution, checkpointCount: Int64) {
         let (state, swift) = (run.state, run.state.function)
         self.init(
-            workflowID: run.request.workflowID, runID: run.id, type: run.request.workflowType?.name ?? "",
+            workflowID: run.request.workflowID, runID: run.id, type: run.request.workflowType.name,
             version: swift?.version ?? 0, status: state.status.workflowStatus, ownerNodeID: swift?.owner ?? .none,
             epoch: swift?.epoch ?? 0, startedMilliseconds: state.startedMilliseconds,
-            endedMilliseconds: state.closedMilliseconds,
-            checkpointCount: UInt32(clamping: checkpointCount),
+            endedMilliseconds: state.closedMilliseconds, checkpointCount: UInt32(clamping: checkpointCount),
             stalled: run.slot.awaitedLimit.map { "waits for \($0)" } ?? swift?.stalled ?? "",
             isContinued: state.status == .continuedAsNew, runUUID: state.runID,
-            taskQueue: swift == nil ? run.request.taskQueue?.name ?? "" : "")
+            taskQueue: swift == nil ? run.request.taskQueue.name : "")
     }
 }
 
@@ -208,8 +205,7 @@ extension Execution {
     fileprivate var pendingWork: [CheckpointSummary] {
         let activities = activities.open.map {
             CheckpointSummary(
-                position: UInt32(clamping: $0.scheduledEventID), key: $0.attributes.activityType?.name ?? "",
-                kind: "activity",
+                position: UInt32(clamping: $0.scheduledEventID), key: $0.attributes.activityType.name, kind: "activity",
                 attempt: UInt32(clamping: $0.attempt), recordedMilliseconds: $0.scheduledMilliseconds, isPending: true)
         }
         let children = children.open.map {

@@ -52,7 +52,7 @@ final class RunDeadlines {
     private func advance(_ run: LogIndex, afterLookingUp workflowID: String?) {
         inFlightCount += 1
         let advance = { [self] (former: FormerRun?) in
-            dispatcher.propose(.advance(.init(run: run, former: former))) { [self] result in
+            dispatcher.propose(.advance(run: run, former: former)) { [self] result in
                 inFlightCount -= 1
                 // The rest need not wait for the next tick.
                 if case .success(.done) = result { advanceDueRuns() }

@@ -1,6 +1,4 @@
-import RaftoralEngine
 import RaftoralEngineMessages
-import RaftoralMessages
 
 extension EngineMachine {
     /// A command that deletes or terminates, on a disk that has only its reserve left.

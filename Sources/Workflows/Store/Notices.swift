@@ -65,12 +65,12 @@ package enum Notice: Int64, Sendable {
         throws(StorageError)
     {
         // The callbacks to one server are one problem, whatever their runs are.
-        let type = self == .lostCallback ? "" : state.request.workflowType?.name ?? ""
+        let type = self == .lostCallback ? "" : state.request.workflowType.name
         try database.execute(
             """
             INSERT OR REPLACE INTO run_tasks (namespace, priority, due_ms, run, event, poll, pin, queue, kind, fairness_key, attempt,
             weight, bucket) VALUES (?, ?, ?, ?, ?, ?, ?, '', \(Self.kind), '', 0, 0, 0)
-            """, key(of: run, state) + [.integer(Int64(place)), .text(cause), .text(type)])
+            """, key(of: run, state) + [.int(place), .text(cause), .text(type)])
     }
 
     private func remove(of run: LogIndex, _ state: ExecutionState, in database: StateDatabase) throws(StorageError) {
@@ -78,17 +78,13 @@ package enum Notice: Int64, Sendable {
     }
 
     private func key(of run: LogIndex, _ state: ExecutionState) -> [StateValue] {
-        [
-            .integer(Int64(state.namespace)), .integer(rawValue), .integer(state.listedEndMilliseconds),
-            .number(run.rawValue),
-        ]
+        [.int(state.namespace), .integer(rawValue), .integer(state.listedEndMilliseconds), .index(run)]
     }
 
     static func removeAll(of run: LogIndex, in section: RunSection, endMilliseconds: Int64, _ database: StateDatabase)
         throws(StorageError)
     {
-        try database.execute(
-            removal, .integer(Int64(section.namespace)), .integer(endMilliseconds), .number(run.rawValue))
+        try database.execute(removal, .int(section.namespace), .integer(endMilliseconds), .index(run))
     }
 
     // MARK: - Reading
@@ -115,7 +111,7 @@ package enum Notice: Int64, Sendable {
             AND EXISTS (SELECT 1 FROM run_states s WHERE s.run = run_tasks.run AND s.closed_ms = run_tasks.due_ms)
             ORDER BY due_ms, run, event LIMIT ?
             """,
-            [.integer(Int64(namespace)), .integer(rawValue), .integer(milliseconds), .integer(Self.noticeCountMax)]
+            [.int(namespace), .integer(rawValue), .integer(milliseconds), .integer(Self.noticeCountMax)]
         ) { row in
             let key = [UTF8Key(row.text(0)), UTF8Key(row.text(1))]
             let place = places[key] ?? groups.count
@@ -143,10 +139,7 @@ package enum Notice: Int64, Sendable {
     {
         try database.all(
             "SELECT DISTINCT run \(Self.rows) AND priority = ? AND ? IN ('', poll) AND run > ? ORDER BY run LIMIT ?",
-            [
-                .integer(Int64(namespace)), .integer(rawValue), .text(cause), .number(run.rawValue),
-                .integer(Int64(count)),
-            ]
+            [.int(namespace), .integer(rawValue), .text(cause), .index(run), .int(count)]
         ) { LogIndex($0.number(0)) }
     }
 }

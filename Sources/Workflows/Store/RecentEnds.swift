@@ -24,7 +24,7 @@ package struct RecentEnds {
     mutating func add(_ state: ExecutionState) {
         let key = Key(
             period: state.closedMilliseconds / Self.periodMilliseconds, namespace: Int64(state.namespace),
-            type: UTF8Key(state.request.workflowType?.name ?? ""))
+            type: UTF8Key(state.request.workflowType.name))
         let old = counts[key] ?? (0, 0)
         counts[key] = (old.ended + 1, old.failed + (state.status == .failed || state.status == .timedOut ? 1 : 0))
     }

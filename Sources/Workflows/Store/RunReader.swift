@@ -19,13 +19,13 @@ package struct RunReader {
     package func index(of name: RunName) throws(StorageError) -> LogIndex? {
         let (sql, values): (String, [StateValue]) =
             switch name {
-            case .index(let index): ("SELECT run, 0 FROM run_states WHERE run = ?", [.number(index.rawValue)])
+            case .index(let index): ("SELECT run, 0 FROM run_states WHERE run = ?", [.index(index)])
             case .runID(let id):
                 ("SELECT run, 0 FROM run_states WHERE run_id = ? ORDER BY run DESC LIMIT 1", [.text(id.text)])
             case .request(let namespace, let id):
                 (
                     "SELECT run, 0 FROM run_states WHERE namespace = ? AND request_id = ? ORDER BY run DESC LIMIT 1",
-                    [.integer(Int64(namespace)), .text(id.text)]
+                    [.int(namespace), .text(id.text)]
                 )
             case .newest(let namespace, let id):
                 // The time of release 0.1.0 could go back, so the newest run need not be the last to have ended.
@@ -34,7 +34,7 @@ package struct RunReader {
                     SELECT run, superseded FROM run_states WHERE run = (SELECT max(run) FROM (
                     SELECT run FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ?
                     ORDER BY closed_ms DESC, run DESC LIMIT 100))
-                    """, [.integer(Int64(namespace)), .text(id.text)]
+                    """, [.int(namespace), .text(id.text)]
                 )
             }
         return try database.first(sql, values) { $0.integer(1) == 0 ? LogIndex($0.number(0)) : nil } ?? nil
@@ -52,7 +52,7 @@ package struct RunReader {
     /// Returns nil if the store lacks the run, and a failure if its state cannot be decoded.
     package func runWithoutEvents(_ index: LogIndex) throws(StorageError) -> Result<Execution, any Error>? {
         let sql = "SELECT \(Self.columns) FROM run_states WHERE run = ?"
-        return try database.first(sql, [.number(index.rawValue)]) { row in Result { try run(from: row) } }
+        return try database.first(sql, [.index(index)]) { row in Result { try run(from: row) } }
     }
 
     /// With its whole history if that is no larger than `byteCountMax`, and else with the events that it needs.
@@ -84,7 +84,7 @@ package struct RunReader {
             AND first_event >= (SELECT max(first_event) FROM run_events WHERE run = ?1 AND first_event <= ?2) ORDER BY first_event
             """
         let rows = try database.statement(sql)
-        try rows.bind([.number(run.rawValue), .integer(id)])
+        try rows.bind([.index(run), .integer(id)])
         defer { rows.reset() }
         var (pieces, byteCount): ([EventLog.Piece], Int) = ([], 0)
         while byteCount <= byteCountMax, try rows.step() {
@@ -104,7 +104,7 @@ package struct RunReader {
         guard let run = try run(index) else { return nil }
         return (
             try Execution(of: run.wholeState, id: run.id, history: run.history.bytes, isStored: false),
-            try database.number("SELECT remembered FROM run_states WHERE run = ?", .number(index.rawValue)) == 1
+            try database.number("SELECT remembered FROM run_states WHERE run = ?", .index(index)) == 1
         )
     }
 
@@ -129,7 +129,7 @@ package struct RunReader {
         for condition in ["due_ms = ?1 AND run >= ?2", "due_ms > ?1 AND ?2 >= 0"] {
             try database.each(
                 "SELECT due_ms, run FROM run_states INDEXED BY states_by_deadline WHERE \(condition) ORDER BY due_ms, run LIMIT ?3",
-                [.integer(first.milliseconds), .number(first.run.rawValue), .integer(Int64(count - found.count))]
+                [.integer(first.milliseconds), .index(first.run), .int(count - found.count)]
             ) { found.append(.init(milliseconds: $0.integer(0), run: LogIndex($0.number(1)))) }
         }
         return found
@@ -139,7 +139,7 @@ package struct RunReader {
         try RunKind.sections(of: namespace).map { section throws(StorageError) in
             try database.first(
                 "SELECT closed_ms FROM run_states WHERE namespace = ? AND closed_ms < ? ORDER BY closed_ms LIMIT 1",
-                [.integer(Int64(section)), .integer(RunTables.openMilliseconds)]
+                [.int(section), .integer(RunTables.openMilliseconds)]
             ) { $0.integer(0) }
         }.compactMap { $0 }.min()
     }

@@ -86,14 +86,14 @@ struct RunSalvage {
     private func namespace(of run: Execution) throws(StorageError) -> String? {
         if run.state.namespace == 0 { return defaultNamespace }
         let sql = "SELECT name FROM namespaces WHERE number = ? AND record IS NOT NULL"
-        return try target.first(sql, [.integer(Int64(run.state.namespace))]) { $0.text(0) }
+        return try target.first(sql, [.int(run.state.namespace)]) { $0.text(0) }
     }
 
     private func countVersion(of run: Execution) throws(StorageError) {
         for use in run.version.storedVersionUses {
             try target.execute(
                 "INSERT INTO version_counts VALUES (?, ?, ?, 1) ON CONFLICT DO UPDATE SET count = count + 1",
-                .integer(Int64(run.state.namespace)), .text(use.version.text), .integer(use.isPinned ? 1 : 0))
+                .int(run.state.namespace), .text(use.version.text), .integer(use.isPinned ? 1 : 0))
         }
     }
 
@@ -105,7 +105,7 @@ struct RunSalvage {
                 """
                 SELECT count(*) FROM run_states INDEXED BY states_by_workflow
                 WHERE namespace = ? AND workflow_id = ? AND parent_id = ? AND (status = 1 OR due_ms IS NOT NULL)
-                """, .integer(Int64(run.state.namespace)), .text(child.execution.workflowID),
+                """, .int(run.state.namespace), .text(child.execution.workflowID),
                 .text(run.state.request.workflowID))
             guard activeCount == 0 else { continue }
             run.children.reportLoss(of: child, in: namespace)
@@ -120,7 +120,7 @@ struct RunSalvage {
         var isFound = false
         try target.each(
             "SELECT state FROM run_states WHERE namespace = ? AND parent_id = ? AND (status = 1 OR due_ms IS NOT NULL)",
-            [.integer(Int64(parent.state.namespace)), .text(parent.state.request.workflowID)]
+            [.int(parent.state.namespace), .text(parent.state.request.workflowID)]
         ) { row in
             if (try? ExecutionState(stored: row.bytes(0)))?.hasBorrowedSlot(of: parent) == true { isFound = true }
         }

@@ -33,7 +33,7 @@ package struct RunWriter {
     // MARK: - Writing
 
     package mutating func write(_ stored: StoredExecution) throws(StorageError) {
-        let (state, index) = (stored.state, StateValue.number(stored.index.rawValue))
+        let (state, index) = (stored.state, StateValue.index(stored.index))
         var old: ExecutionState?
         if stored.events.firstID > 1 {
             // A recovery may have left the run behind.
@@ -57,14 +57,13 @@ package struct RunWriter {
         try Notice.write(stored, after: old, limits, in: database)
         let owner = run?.swift.activeOwner
         let changing: [StateValue] = [
-            .integer(stored.events.lastID), .integer(Int64(stored.historyByteCount)), .integer(stored.checkpointCount),
+            .integer(stored.events.lastID), .int(stored.historyByteCount), .integer(stored.checkpointCount),
             run?.wakeMilliseconds.map { .integer($0) } ?? .null, owner.map { .number($0.node.rawValue) } ?? .null,
             owner.map { .number($0.incarnation.rawValue) } ?? .null, .integer(stored.isRemembered ? 1 : 0),
             .bytes(state.encoded()),
         ]
         let end: [StateValue] = [
-            .integer(Int64(state.status.rawValue)), .integer(state.listedEndMilliseconds),
-            .number(state.closedIndex.rawValue),
+            .int(state.status.rawValue), .integer(state.listedEndMilliseconds), .index(state.closedIndex),
         ]
         // SQLite rewrites the indexes of all columns that are set, also to the same value.
         switch old?.status {
@@ -98,10 +97,10 @@ package struct RunWriter {
     private func updateOptions(of run: StateValue, from old: ExecutionState, to new: ExecutionState)
         throws(StorageError)
     {
-        let queue = new.request.taskQueue?.name ?? ""
+        let queue = new.request.taskQueue.name
         guard
             old.executionMilliseconds != new.executionMilliseconds
-                || !queue.isExactly(old.request.taskQueue?.name ?? "")
+                || !queue.isExactly(old.request.taskQueue.name)
         else { return }
         try database.execute(
             "UPDATE run_states SET queue = ?, execution_ms = ? WHERE run = ?", .text(queue),
@@ -112,12 +111,11 @@ package struct RunWriter {
         func text(_ text: String?) -> StateValue { text.map { .text($0) } ?? .null }
         let (queue, root) = state.listedColumns
         return [
-            .integer(Int64(state.section)), .text(state.request.workflowID), .text(state.runID),
-            .text(state.request.workflowType?.name ?? ""), .text(queue),
-            .integer(state.startedMilliseconds), .integer(state.executionMilliseconds),
-            text(state.parent?.execution.workflowID),
-            text(state.parent?.execution.runID), text(root?.workflowID), text(root?.runID),
-            text(state.ownRequestID), .integer(0),
+            .int(state.section), .text(state.request.workflowID), .text(state.runID),
+            .text(state.request.workflowType.name), .text(queue), .integer(state.startedMilliseconds),
+            .integer(state.executionMilliseconds), text(state.parent?.execution.workflowID),
+            text(state.parent?.execution.runID), text(root?.workflowID), text(root?.runID), text(state.ownRequestID),
+            .integer(0),
         ]
     }
 
@@ -160,7 +158,7 @@ package struct RunWriter {
     }
 
     private mutating func count(_ state: ExecutionState, _ change: Int64) {
-        let type = UTF8Key(state.request.workflowType?.name ?? "")
+        let type = UTF8Key(state.request.workflowType.name)
         counts[
             Counted(namespace: Int64(state.section), type: type, status: Int64(state.status.rawValue)), default: 0] +=
             change
@@ -201,7 +199,7 @@ package struct RunWriter {
         throws(StorageError) -> Int64?
     {
         for section in RunKind.sections(of: namespace) {
-            let values: [StateValue] = [.integer(Int64(section)), .integer(milliseconds)]
+            let values: [StateValue] = [.int(section), .integer(milliseconds)]
             try delete("namespace = ? AND closed_ms < ? AND due_ms IS NULL", values, &budget)
         }
         return try RunReader(database, group: .firstWorkflows).oldestEnd(in: namespace)
@@ -213,12 +211,12 @@ package struct RunWriter {
             let number = try database.first("SELECT number FROM namespaces WHERE record IS NULL", [], { $0.integer(0) })
         {
             for section in RunKind.sections(of: Namespace.Number(clamping: number)) {
-                try delete("namespace = ?", [.integer(Int64(section))], &budget)
+                try delete("namespace = ?", [.int(section)], &budget)
             }
             guard !budget.isSpent else { return }
             try database.execute(
                 "DELETE FROM run_tasks WHERE (\(Self.taskKey)) IN (SELECT \(Self.taskKey) FROM run_tasks WHERE namespace = ? LIMIT ?)",
-                .integer(number), .integer(Int64(10 * budget.runCount)))
+                .integer(number), .int(10 * budget.runCount))
             budget.runCount -= 1 + Int(try database.number("SELECT changes()")) / 10
             guard !budget.isSpent else { return }
             try slots.write(to: database)
@@ -233,7 +231,7 @@ package struct RunWriter {
     {
         let runs = try database.all(
             "SELECT run, history_bytes FROM run_states INDEXED BY states_by_end WHERE \(condition) ORDER BY closed_ms LIMIT ?",
-            values + [.integer(Int64(max(0, budget.runCount)))]
+            values + [.int(max(0, budget.runCount))]
         ) { (index: LogIndex($0.number(0)), byteCount: $0.integer(1)) }
         for run in runs where !budget.isSpent {
             try delete(run.index)
@@ -242,7 +240,7 @@ package struct RunWriter {
     }
 
     private mutating func delete(_ run: LogIndex) throws(StorageError) {
-        let index = StateValue.number(run.rawValue)
+        let index = StateValue.index(run)
         let row = try database.first(
             "SELECT namespace, type, status, workflow_id, closed_ms FROM run_states WHERE run = ?", [index]
         ) {

@@ -34,11 +34,11 @@ struct SlotRows {
         }
         for (row, change) in ordered {
             let key: [StateValue] = [
-                .integer(Int64(row.namespace)), .integer(row.kind), .text(row.queue.text), .text(row.key.text),
+                .int(row.namespace), .integer(row.kind), .text(row.queue.text), .text(row.key.text),
             ]
             try database.execute(
                 "INSERT INTO slot_counts VALUES (?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET count = count + excluded.count",
-                key + [.integer(Int64(change))])
+                key + [.int(change)])
             try database.execute(
                 "DELETE FROM slot_counts WHERE namespace = ? AND kind = ? AND queue = ? AND key = ? AND count <= 0", key
             )

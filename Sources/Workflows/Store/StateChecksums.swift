@@ -61,7 +61,7 @@ struct StateChecksums: Sendable {
                     index: index, namespaceName: space.name, workflowID: rows.text(2), uuid: rows.text(3),
                     state: rows.checksum)
                 let sql = "SELECT events FROM run_events WHERE run = ? ORDER BY first_event"
-                try database.each(sql, [.number(index.rawValue)]) { row in
+                try database.each(sql, [.index(index)]) { row in
                     let events = row.bytes(0)
                     run.history = StateFiles.checksumOf(events, continuing: run.history)
                     byteCount += events.count
@@ -82,8 +82,6 @@ extension EngineMachine {
     package func checksums(after index: LogIndex)
         -> @Sendable (StateDatabase) throws(StorageError) -> GetChecksumsResponse
     {
-        { [part = StateChecksums(of: engine, after: index)] database throws(StorageError) in
-            try part.compute(in: database)
-        }
+        StateChecksums(of: engine, after: index).compute
     }
 }

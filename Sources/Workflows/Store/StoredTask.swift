@@ -22,9 +22,7 @@ package struct TaskPosition: Hashable, Comparable, Sendable {
         )
     }
 
-    fileprivate var values: [StateValue] {
-        [.integer(dueMilliseconds), .number(run.rawValue), .integer(scheduledEventID)]
-    }
+    fileprivate var values: [StateValue] { [.integer(dueMilliseconds), .index(run), .integer(scheduledEventID)] }
 }
 
 /// A task that waits for a worker, as a row of `run_tasks`: all that handing it out takes, without its run.
@@ -62,7 +60,7 @@ struct StoredTask: Hashable {
             SELECT due_ms, run, event, attempt, weight, coalesce(pin, ''), bucket FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ?
             AND priority = ? AND fairness_key = ? AND (due_ms, run, event) >= (?, ?, ?) AND \(VersionFilter.condition)
             ORDER BY due_ms, run, event LIMIT ?
-            """, queue.values + priority.values + first.values + filter.values + [.integer(Int64(count))]
+            """, queue.values + priority.values + first.values + filter.values + [.int(count)]
         ) { row in
             let position = TaskPosition(
                 dueMilliseconds: row.integer(0), run: LogIndex(row.number(1)), scheduledEventID: row.integer(2))
@@ -89,7 +87,7 @@ struct StoredTask: Hashable {
                 """
                 SELECT fairness_key FROM run_tasks WHERE namespace = ? AND queue = ? AND kind = ? AND priority = ?
                 AND fairness_key \(keys.isEmpty ? ">=" : ">") ? AND \(VersionFilter.condition) ORDER BY fairness_key LIMIT 1
-                """, queue.values + [.integer(Int64(level)), .text((keys.last ?? first).text)] + filter.values,
+                """, queue.values + [.int(level), .text((keys.last ?? first).text)] + filter.values,
                 { UTF8Key($0.text(0)) })
         {
             keys.append(key)
@@ -150,10 +148,7 @@ struct HandOut: Sendable {
                 SELECT poll, token FROM run_tasks WHERE namespace = ? AND queue = '' AND kind = \(kind) AND priority = 0
                 AND fairness_key = '' AND due_ms >= ? LIMIT ?
                 """,
-                [
-                    .integer(Int64(namespace)), .integer(milliseconds),
-                    .integer(Int64(RecentTasks.countMax - found.count)),
-                ]
+                [.int(namespace), .integer(milliseconds), .int(RecentTasks.countMax - found.count)]
             ) { row in
                 if let token = try? TaskToken(decoding: row.bytes(1)) {
                     found.append(Self(poll: row.text(0), token: token))
@@ -174,7 +169,7 @@ package struct TaskRow: Hashable {
         _ namespace: Namespace.Number, kind: Int64, lane: String, _ position: TaskPosition, poll: StateValue = .null,
         token: StateValue = .null
     ) {
-        key = [.integer(Int64(namespace)), .text(""), .integer(kind), .integer(0), .text(lane)] + position.values
+        key = [.int(namespace), .text(""), .integer(kind), .integer(0), .text(lane)] + position.values
         content = [.integer(0), .integer(0), poll, token, .null, .integer(0)]
     }
 
@@ -182,25 +177,21 @@ package struct TaskRow: Hashable {
         let thousandths = Int64((task.priority.weight * 1_000).rounded())
         key = task.queue.values + task.priority.values + task.position.values
         let pin: StateValue = task.route.pin.isUnversioned ? .null : .text(task.route.pin.text)
-        content = [
-            .integer(Int64(task.attempt)), .integer(thousandths), .null, .null, pin, .integer(Int64(task.route.bucket)),
-        ]
+        content = [.int(task.attempt), .integer(thousandths), .null, .null, pin, .int(task.route.bucket)]
     }
 }
 
 extension TaskQueueKey {
-    fileprivate var values: [StateValue] {
-        [.integer(Int64(namespace)), .text(name), .integer(Int64(kind.rawValue))]
-    }
+    fileprivate var values: [StateValue] { [.int(namespace), .text(name), .int(kind.rawValue)] }
 }
 
 extension TaskPriority {
-    fileprivate var values: [StateValue] { [.integer(Int64(level)), .text(fairnessKey.text)] }
+    fileprivate var values: [StateValue] { [.int(level), .text(fairnessKey.text)] }
 }
 
 extension Execution {
     var workflowQueue: TaskQueueKey {
-        TaskQueueKey(state.namespace, name: state.request.taskQueue?.name ?? "", kind: .workflow)
+        TaskQueueKey(state.namespace, name: state.request.taskQueue.name, kind: .workflow)
     }
 
     /// Of the version that gets its workflow tasks now.
@@ -211,7 +202,7 @@ extension Execution {
         guard let task = workflowTask.pending, !task.isStarted else { return nil }
         return StoredTask(
             queue: workflowQueue,
-            position: TaskPosition(
+            position: .init(
                 dueMilliseconds: task.scheduledMilliseconds, run: id.index, scheduledEventID: task.scheduledEventID),
             attempt: task.attempt, priority: priority(), route: version.route)
     }
@@ -219,11 +210,11 @@ extension Execution {
     func waitingTask(_ activity: PendingActivity) -> StoredTask? {
         guard activity.isWaiting, !version.isMoving else { return nil }
         return StoredTask(
-            queue: TaskQueueKey(state.namespace, name: activity.attributes.taskQueue?.name ?? "", kind: .activity),
-            position: TaskPosition(
+            queue: TaskQueueKey(state.namespace, name: activity.attributes.taskQueue.name, kind: .activity),
+            position: .init(
                 dueMilliseconds: activity.attemptMilliseconds, run: id.index,
-                scheduledEventID: activity.scheduledEventID),
-            attempt: activity.attempt, priority: priority(activity.attributes.priority), route: version.route)
+                scheduledEventID: activity.scheduledEventID), attempt: activity.attempt,
+            priority: priority(activity.attributes.priority), route: version.route)
     }
 
     func waitingTask(_ task: QueuedTask) -> StoredTask? {
@@ -242,8 +233,8 @@ extension Execution {
         if !slot.takesTurns { (priority.fairnessKey, priority.weight) = (UTF8Key(slot.key), 1) }
         return StoredTask(
             queue: TaskQueueKey(state.namespace, name: slot.queue, kind: .admission),
-            position: TaskPosition(dueMilliseconds: slot.waitingMilliseconds, run: id.index, scheduledEventID: 0),
-            attempt: 0, priority: priority)
+            position: .init(dueMilliseconds: slot.waitingMilliseconds, run: id.index, scheduledEventID: 0), attempt: 0,
+            priority: priority)
     }
 
     var taskRows: [TaskRow] {

@@ -2,7 +2,6 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralModel
 import RaftoralStorage
-import RaftoralTemporalMessages
 
 /// Swift runs and their checkpoints in columns that SQL can read: for the views of a backup, and in the tables of release 0.1.0.
 package enum SwiftRunRows {
@@ -27,7 +26,7 @@ package enum SwiftRunRows {
             payload.map { [.text($0.encoding), .bytes($0.data)] } ?? [.null, .null]
         }
         func row(_ table: String, _ values: [StateValue]...) -> EngineTables.Statement {
-            let all = [.number(run.id.index.rawValue)] + values.joined()
+            let all = [.index(run.id.index)] + values.joined()
             return (
                 "INSERT OR REPLACE INTO \(prefix)\(table) VALUES (?\(String(repeating: ", ?", count: all.count - 1)))",
                 all
@@ -36,8 +35,8 @@ package enum SwiftRunRows {
         let first = row(
             "runs",
             [
-                .text(run.workflowID), .text(run.type), .integer(Int64(run.version)), .text("\(run.status)"),
-                .integer(Int64(run.status.rawValue)),
+                .text(run.workflowID), .text(run.type), .int(run.version), .text("\(run.status)"),
+                .int(run.status.rawValue),
             ], columns(run.input),
             [
                 .text(run.requestID), .integer(run.startedMilliseconds), .number(run.owner.rawValue),
@@ -48,15 +47,12 @@ package enum SwiftRunRows {
             + run.records.map { record in
                 row(
                     "records",
+                    [.int(record.position), .text("\(record.kind)"), .int(record.kind.rawValue), .text(record.key)],
+                    columns(record.value),
                     [
-                        .integer(Int64(record.position)), .text("\(record.kind)"),
-                        .integer(Int64(record.kind.rawValue)),
-                        .text(record.key),
-                    ], columns(record.value),
-                    [
-                        .text(record.failure), .integer(Int64(record.attempt)), .number(record.epoch.rawValue),
-                        .number(record.index.rawValue), .integer(record.timeMilliseconds),
-                        .integer(record.fireAtMilliseconds), .integer(record.isPending ? 1 : 0),
+                        .text(record.failure), .int(record.attempt), .number(record.epoch.rawValue),
+                        .index(record.index), .integer(record.timeMilliseconds), .integer(record.fireAtMilliseconds),
+                        .integer(record.isPending ? 1 : 0),
                     ])
             }
     }

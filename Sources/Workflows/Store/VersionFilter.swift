@@ -18,7 +18,7 @@ struct VersionFilter: Sendable {
         }
         values = [
             isPinAbsolute || routing.members.contains(queue.version) ? .text(queue.version.text) : .null,
-            .integer(Int64(buckets.lowerBound)), .integer(Int64(buckets.upperBound)),
+            .int(buckets.lowerBound), .int(buckets.upperBound),
             isPinAbsolute ? .null : .text("," + routing.members.map(hex).joined()),
         ]
     }

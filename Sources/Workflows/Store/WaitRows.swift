@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralStorage
@@ -20,7 +19,7 @@ package struct WaitGroup: Sendable {
     package var namespace: Namespace.Number { section.namespace }
 
     package init(_ wait: Wait, of state: ExecutionState) {
-        (section, kind, type) = (state.section, wait.kind, state.request.workflowType?.name ?? "")
+        (section, kind, type) = (state.section, wait.kind, state.request.workflowType.name)
         (queue, activity, cause, count) = (wait.queue, wait.failingActivity, wait.cause, 0)
         var hash = StableHash()
         hash.add(UInt64(kind.rawValue))

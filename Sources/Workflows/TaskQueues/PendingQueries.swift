@@ -242,10 +242,7 @@ extension ServiceCall {
         // The trailers have the reason twice, and the failure repeats it. A client that finds them too large reports neither.
         let isLong = reason.utf8.count > GRPCStatus.messageByteCountMax / 2
         let fits = failure.count <= (isLong ? GRPCStatus.messageByteCountMax : PendingQueries.queryFailureByteCountMax)
-        fail(
-            GRPCStatus(.invalidArgument, reason),
-            details: StatusDetails(
-                "temporal.api.errordetails.v1.QueryFailedFailure",
-                Temporal.QueryFailedFailure(failure: fits ? failure : []).encoded()))
+        let details = StatusDetails(Temporal.QueryFailedFailure(failure: fits ? failure : []))
+        fail(GRPCStatus(.invalidArgument, reason), details: details)
     }
 }

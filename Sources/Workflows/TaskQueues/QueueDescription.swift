@@ -70,7 +70,7 @@ package struct QueueDescription {
 
     package var name: String { queue.key.name }
     package var config: Temporal.TaskQueueConfig? { queue.settings?.config }
-    private var ratePerSecond: Double { queue.rate.perSecond ?? RateLimit.unlimited }
+    private var ratePerSecond: Double { queue.rates.whole.perSecond ?? RateLimit.unlimited }
 
     package var pollers: [Temporal.PollerInfo] {
         versions.flatMap { queue in
@@ -80,8 +80,7 @@ package struct QueueDescription {
             }
             return queue.identities.ordered { $0.key < $1.key }.map { identity, poll in
                 Temporal.PollerInfo(
-                    lastAccessTime: Temporal.Timestamp(
-                        milliseconds: milliseconds - Int64((now - poll.time) / 1_000_000)),
+                    lastAccessTime: .init(milliseconds: milliseconds - Int64((now - poll.time) / 1_000_000)),
                     identity: identity, ratePerSecond: ratePerSecond, workerVersionCapabilities: poll.capabilities,
                     deploymentOptions: options)
             }
@@ -91,7 +90,8 @@ package struct QueueDescription {
     package var rateLimit: Temporal.DescribeTaskQueueResponse.EffectiveRateLimit {
         .init(
             requestsPerSecond: Float(ratePerSecond),
-            rateLimitSource: queue.rate.configured != nil ? .api : queue.rate.perSecond == nil ? .system : .worker)
+            rateLimitSource: queue.rates.whole.configured != nil
+                ? .api : queue.rates.whole.perSecond == nil ? .system : .worker)
     }
 
     package var status: Temporal.TaskQueueStatus {
@@ -113,6 +113,6 @@ package struct QueueDescription {
     }
 
     private func age(of tasks: Backlog.Part) -> Temporal.Duration {
-        Temporal.Duration(milliseconds: tasks.count == 0 ? 0 : max(0, milliseconds - tasks.oldestMilliseconds))
+        .init(milliseconds: tasks.count == 0 ? 0 : max(0, milliseconds - tasks.oldestMilliseconds))
     }
 }

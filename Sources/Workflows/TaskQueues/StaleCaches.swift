@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralEngine
-import RaftoralTemporalMessages
 
 /// Workers that outlive a restore or a recovery may have cached a run with events that the cluster has lost. Before such a worker
 /// gets a task or a query of a run from before, it gets an eviction task, and has to answer that.

@@ -39,15 +39,11 @@ extension TaskDispatcher {
         let command: ExecutionCommand =
             task.queue.kind == .workflow
             ? .startWorkflowTask(
-                .init(
-                    run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
-                    requestID: requestID,
-                    isFromStickyQueue: poller.isSticky, version: poller.version.text))
+                run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
+                requestID: requestID, isFromStickyQueue: poller.isSticky, version: poller.version.text)
             : .startActivity(
-                .init(
-                    run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
-                    requestID: requestID,
-                    taskQueue: task.queue.name, version: poller.version.text))
+                run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
+                requestID: requestID, taskQueue: task.queue.name, version: poller.version.text)
         propose(command, requestID, for: poller, release: promise(task)) { [weak self] isKnown in
             guard let self else { return }
             if isLeading { enqueueAgain(entry, mayStick: poller.isSticky, isFirst: true) }
@@ -89,7 +85,7 @@ extension TaskDispatcher {
     func reclaim(_ token: TaskToken, for poller: Poller, orElse: @escaping () -> Void) {
         polls.reserveForReclaim(poller)
         let requestID = requestID(for: poller)
-        propose(.reclaimTask(.init(token: token, requestID: requestID)), requestID, for: poller) { isKnown in
+        propose(.reclaimTask(token: token, requestID: requestID), requestID, for: poller) { isKnown in
             if isKnown { orElse() }
         }
     }
@@ -236,7 +232,7 @@ extension TaskDispatcher {
             if token.run < engine.rewoundIndex, task != nil, let run = engine.run(token.run),
                 staleCaches.evicts(
                     run, from: poller,
-                    resume: { [weak self] in self?.proposeUntilApplied(.returnWorkflowTask(.init(token: token))) })
+                    resume: { [weak self] in self?.proposeUntilApplied(.returnWorkflowTask(token: token)) })
             {
                 return true
             }
@@ -266,8 +262,8 @@ extension TaskDispatcher {
 
     /// A token does not say which kind of task it has, so one of the two commands does nothing.
     private func requeue(_ token: TaskToken) {
-        proposeUntilApplied(.returnWorkflowTask(.init(token: token)))
-        proposeUntilApplied(.returnActivity(.init(token: token)))
+        proposeUntilApplied(.returnWorkflowTask(token: token))
+        proposeUntilApplied(.returnActivity(token: token))
     }
 
     /// The answer to a forwarded poll has come after its worker has gone.

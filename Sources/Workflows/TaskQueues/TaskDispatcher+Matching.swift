@@ -1,7 +1,6 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralEngine
-import RaftoralTemporalMessages
 
 // Which task leaves next. The engine refuses what would exceed a limit, so the dispatcher only has to avoid proposing that.
 extension TaskDispatcher {
@@ -13,7 +12,7 @@ extension TaskDispatcher {
         while let entry = next(of: queue, &wakeAt) {
             if queue.key.kind == .admission { admit(entry, of: queue) } else { handOut(entry, of: queue) }
             // A proposal that fails at once has put its task back. The next one would fail likewise.
-            if isQueued(entry.task), entries[entry.task]?.queue === queue {
+            if entries[entry.task]?.queue === queue {
                 watched.insert(queue.key)
                 break
             }
@@ -50,8 +49,8 @@ extension TaskDispatcher {
     private func next(of queue: TaskQueue, _ wakeAt: inout Nanoseconds) -> TaskQueue.Entry? {
         guard queue.taskCount > 0, isOpen(queue) else { return nil }
         let now = now
-        guard now >= queue.rate.nextTaskAt else {
-            wakeAt = queue.rate.nextTaskAt
+        guard now >= queue.rates.whole.nextTaskAt else {
+            wakeAt = queue.rates.whole.nextTaskAt
             return nil
         }
         return queue.next { lane in
@@ -66,7 +65,7 @@ extension TaskDispatcher {
         guard queue.settings != nil else { return 0 }
         guard hasRoom(in: queue, key: lane.key, promised: queue.promised[lane.key] ?? 0) else { return .max }
         guard let rate = queue.settings?.tasksPerSecondPerKey else { return 0 }
-        return rate > 0 ? queue.keyRates.nextTaskAt(of: lane.key, now: now) : .max
+        return rate > 0 ? queue.rates.ofKeys.nextTaskAt(of: lane.key, now: now) : .max
     }
 
     private func hasRoom(in queue: TaskQueue, key: UTF8Key?, promised: Int) -> Bool {
@@ -80,9 +79,9 @@ extension TaskDispatcher {
 
     private func spend(_ priority: TaskPriority, of queue: TaskQueue) {
         queue.servedAt = now
-        queue.rate.spend(now: queue.servedAt)
+        queue.rates.whole.spend(now: queue.servedAt)
         guard let rate = queue.settings?.tasksPerSecondPerKey else { return }
-        queue.keyRates.spend(priority.fairnessKey, perSecond: rate * queue.weight(of: priority), now: now)
+        queue.rates.ofKeys.spend(priority.fairnessKey, perSecond: rate * queue.weight(of: priority), now: now)
     }
 
     /// The task counts for the limits of its queue until the returned function is called.
@@ -99,7 +98,9 @@ extension TaskDispatcher {
     func followSettings(of key: TaskQueueKey) {
         let (settings, all) = (engine.settings(of: key), versions(of: key))
         for queue in all {
-            if settings?.tasksPerSecondPerKey != queue.settings?.tasksPerSecondPerKey { queue.keyRates = KeyRates() }
+            if settings?.tasksPerSecondPerKey != queue.settings?.tasksPerSecondPerKey {
+                queue.rates.ofKeys = KeyRates()
+            }
             queue.settings = settings
             for level in queue.levels { level?.resumeSearch() }
         }
@@ -126,14 +127,14 @@ extension TaskDispatcher {
             .warning, "a child waits for a limit that its ancestor counts for: if that waits for it, raise the limit",
             [
                 "workflow": "\(run.request.workflowID)", "parent": "\(run.state.parent?.execution.workflowID ?? "")",
-                "type": "\(run.request.workflowType?.name ?? "")",
+                "type": "\(run.request.workflowType.name)",
             ])
     }
 
     private func admit(_ entry: TaskQueue.Entry, of queue: TaskQueue) {
         remove(entry.task, hasLeft: true)
         let release = promise(entry.stored)
-        group.propose(.admit(.init(run: entry.stored.position.run))) { [weak self] result in
+        group.propose(.admit(run: entry.stored.position.run)) { [weak self] result in
             release?()
             guard let self, queues[queue.key] === queue else { return }
             if (try? result.get()) != .done { enqueueAgain(entry, mayStick: false, isFirst: true) }

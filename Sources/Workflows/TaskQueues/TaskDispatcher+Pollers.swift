@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralMessages
 
@@ -32,7 +31,9 @@ extension TaskDispatcher {
             }
             var report = QueueReport(
                 name: key.name, isForActivities: key.kind == .activity,
-                holdsTasksBack: versions.contains { $0.settings?.holdsTasksBack == true || $0.rate.perSecond != nil },
+                holdsTasksBack: versions.contains {
+                    $0.settings?.holdsTasksBack == true || $0.rates.whole.perSecond != nil
+                },
                 workerCount: UInt32(identities.values.count { now < $0 + span }))
             let routed = routing(of: key).map { routing in
                 QueueVersions(

@@ -33,7 +33,7 @@ package final class TaskDispatcher {
     var offered: [String: OfferedPoller] = [:]
     /// The tasks of forwarded polls. A node forwards a poll again when it loses the answer or the leader.
     var recentTasks = RecentTasks()
-    lazy var workers = WorkerList(limits: node.limits.node)
+    package lazy var workers = WorkerList(limits: node.limits.node)
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
     var carriedQueries: CarriedQueries
     private(set) lazy var staleCaches = StaleCaches(self)
@@ -208,8 +208,6 @@ package final class TaskDispatcher {
         if task.run.flatMap(engine.run)?.waitingTask(task) == nil { remove(task) }
     }
 
-    func isQueued(_ task: QueuedTask) -> Bool { entries[task] != nil }
-
     func remove(_ task: QueuedTask, hasLeft: Bool = false) {
         if let entry = entries.removeValue(forKey: task) { entry.queue?.remove(entry, hasLeft: hasLeft) }
     }
@@ -223,7 +221,7 @@ package final class TaskDispatcher {
         }
         guard isLeading, !recentTasks.isOutdated(PollCopy(poller.call)) else { return poller.end().sendToLeader() }
         guard let queue = polls.add(poller, onCancel: { [weak self] in self?.pollerLeft(poller) }) else { return }
-        if poller.key.kind == .activity { queue.rate.set(ratePerSecond, now: now) }
+        if poller.key.kind == .activity { queue.rates.whole.set(ratePerSecond, now: now) }
         match(queue)
     }
 
@@ -235,7 +233,7 @@ package final class TaskDispatcher {
 
     /// Reserves a poll for an offer. Returns nil when tasks wait for workers, or may have to.
     func takeFreePoller(of key: TaskQueueKey) -> Poller? {
-        guard let queue = queues[key], queue.isEmpty, queue.rate.perSecond == nil,
+        guard let queue = queues[key], queue.isEmpty, queue.rates.whole.perSecond == nil,
             queue.settings?.holdsTasksBack != true
         else { return nil }
         return polls.reserve(in: queue, for: .offer)
@@ -300,7 +298,7 @@ package final class TaskDispatcher {
         guard now >= sweepAt else { return }
         sweepAt = now + .seconds(30)
         for queue in queues.values where queue.settings != nil {
-            queue.keyRates.prune(now: now)
+            queue.rates.ofKeys.prune(now: now)
             // So no task depends on an effect alone to be found.
             for case let level? in queue.levels where level.isSearchedOut {
                 level.repeatRound()

@@ -138,16 +138,6 @@ package final class TaskQueue {
         levels = TaskPriority.levels.map { isUnread ? PriorityLevel($0, isUnread: true) : nil }
     }
 
-    var rate: RateLimit {
-        get { rates.whole }
-        _modify { yield &rates.whole }
-    }
-
-    var keyRates: KeyRates {
-        get { rates.ofKeys }
-        _modify { yield &rates.ofKeys }
-    }
-
     /// Somebody takes its tasks.
     var isServed: Bool { polledAt > 0 || key.kind == .admission }
 

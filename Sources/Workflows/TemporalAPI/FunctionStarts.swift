@@ -12,7 +12,7 @@ extension TemporalService {
             call.fail(.invalidArgument, "WorkflowId length exceeds limit.")
             return nil
         }
-        let type = start.request.workflowType?.name ?? ""
+        let type = start.request.workflowType.name
         let function = function(type, call)
         guard function.version > 0 else {
             call.fail(

@@ -13,13 +13,6 @@ extension Temporal.WorkflowExecution {
     package func link(toRequest requestID: String, _ type: Temporal.EventType, in namespace: String) -> Temporal.Link {
         link(.requestIDRef(.init(requestID: requestID, eventType: type)), in: namespace)
     }
-
-    private func link(_ reference: Temporal.Link.WorkflowEvent.Reference, in namespace: String) -> Temporal.Link {
-        Temporal.Link(
-            variant: .workflowEvent(
-                .init(namespace: namespace, workflowID: workflowID, runID: runID, reference: reference))
-        )
-    }
 }
 
 extension Execution {
@@ -34,10 +27,8 @@ extension Execution {
 
     /// For a call that has left no event.
     package func link(reason: String) -> Temporal.Link {
-        Temporal.Link(
+        .init(
             variant: .workflow(
-                .init(
-                    namespace: namespaceName, workflowID: request.workflowID, runID: state.runID,
-                    reason: reason)))
+                .init(namespace: namespaceName, workflowID: request.workflowID, runID: state.runID, reason: reason)))
     }
 }

@@ -8,83 +8,68 @@ import RaftoralTransport
 
 // What callers hear of a refusal. SDKs choose their type of error, and whether to repeat the call, by the status and the details.
 extension ExecutionRejection {
-    package func fail(_ call: any ServiceCall) { call.fail(failure.status, details: failure.details) }
+    package func fail(_ call: any ServiceCall) { call.fail(status, details: details) }
 
-    var failure: (status: GRPCStatus, details: StatusDetails?) {
+    var status: GRPCStatus {
         switch self {
-        case .notFound(let reason): (GRPCStatus(.notFound, reason), nil)
-        case .invalid(let reason): (GRPCStatus(.invalidArgument, reason), nil)
-        case .namespaceNotFound(let name):
-            (GRPCStatus(.notFound, "Namespace \(name) is not found."), .namespaceNotFound(name))
-        case .namespaceExists(let name):
-            (
-                GRPCStatus(.alreadyExists, "Namespace \"\(name)\" already exists"),
-                StatusDetails("temporal.api.errordetails.v1.NamespaceAlreadyExistsFailure", [])
-            )
-        case .endpointExists(let name):
-            (GRPCStatus(.alreadyExists, "a Nexus endpoint has the name '\(name)' already: choose another one"), nil)
+        case .notFound(let reason): .init(.notFound, reason)
+        case .invalid(let reason): .init(.invalidArgument, reason)
+        case .exhausted(let reason): .init(.resourceExhausted, reason)
+        case .precondition(let reason), .notReady(let reason): .init(.failedPrecondition, reason)
+        case .exists(let reason): .init(.alreadyExists, reason)
+        case .outdated: .init(.unavailable, "the cluster has changed while the request was on its way: try again")
+        case .closing: .init(.resourceExhausted, "workflow operation can not be applied because workflow is closing")
+        case .namespaceNotFound(let name): .init(.notFound, "Namespace \(name) is not found.")
+        case .namespaceExists(let name): .init(.alreadyExists, "Namespace \"\(name)\" already exists")
         case .namespaceDeprecated(let name):
-            (
-                GRPCStatus(
-                    .failedPrecondition, "Namespace has invalid state: Deprecated. '\(name)' starts no more workflows."),
-                StatusDetails(
-                    "temporal.api.errordetails.v1.NamespaceInvalidStateFailure",
-                    Temporal.NamespaceInvalidStateFailure(namespace: name, state: .deprecated).encoded())
+            .init(.failedPrecondition, "Namespace has invalid state: Deprecated. '\(name)' starts no more workflows.")
+        case .endpointExists(let name):
+            .init(.alreadyExists, "a Nexus endpoint has the name '\(name)' already: choose another one")
+        case .scheduleExists(let id): .init(.alreadyExists, "schedule \"\(id)\" is already registered")
+        case .standaloneExists(let kind, let runID, _):
+            .init(
+                .alreadyExists,
+                "\(kind.noun) execution already started: run \(runID) has this id. Choose another id, or other id policies"
             )
-        // SDKs know this case by the details of a workflow that has started already.
-        case .scheduleExists(let id): Self.exists("schedule \"\(id)\" is already registered", .init())
-        case .standaloneExists(let kind, let runID, let requestID):
-            (
-                GRPCStatus(
-                    .alreadyExists,
-                    "\(kind.noun) execution already started: run \(runID) has this id. Choose another id, or other id policies"
-                ),
-                // The two messages have the same fields.
-                StatusDetails(
-                    "temporal.api.errordetails.v1.\(kind == .activity ? "Activity" : "NexusOperation")ExecutionAlreadyStartedFailure",
-                    Temporal.ActivityExecutionAlreadyStartedFailure(startRequestID: requestID, runID: runID).encoded())
-            )
-        case .outdated:
-            (GRPCStatus(.unavailable, "the cluster has changed while the request was on its way: try again"), nil)
-        case .exhausted(let reason): Self.exhausted(reason, .concurrentLimit)
-        case .closing:
-            Self.exhausted("workflow operation can not be applied because workflow is closing", .busyWorkflow)
-        case .precondition(let reason): (GRPCStatus(.failedPrecondition, reason), nil)
-        case .exists(let reason): (GRPCStatus(.alreadyExists, reason), nil)
-        case .notReady(let reason):
-            (
-                GRPCStatus(.failedPrecondition, reason),
-                StatusDetails("temporal.api.errordetails.v1.WorkflowNotReadyFailure", [])
-            )
-        case .alreadyStarted(let workflowID, let runID, let requestID, let firstRunID):
-            Self.exists(
-                "Workflow execution is already running. WorkflowId: \(workflowID), RunId: \(runID).",
-                .init(startRequestID: requestID, runID: runID, firstExecutionRunID: firstRunID ?? runID))
-        case .alreadyEnded(let workflowID, let runID, let requestID, let firstRunID):
-            Self.exists(
+        case .alreadyStarted(let workflowID, let runID, _, _):
+            .init(.alreadyExists, "Workflow execution is already running. WorkflowId: \(workflowID), RunId: \(runID).")
+        case .alreadyEnded(let workflowID, let runID, _, _):
+            .init(
+                .alreadyExists,
                 "Workflow execution already finished. WorkflowId: \(workflowID), RunId: \(runID). "
-                    + "The workflow id reuse policy of this start forbids another run.",
-                .init(startRequestID: requestID, runID: runID, firstExecutionRunID: firstRunID ?? runID))
+                    + "The workflow id reuse policy of this start forbids another run.")
         }
     }
 
-    private static func exhausted(_ reason: String, _ cause: Temporal.ResourceExhaustedCause) -> (
-        GRPCStatus, StatusDetails?
-    ) {
-        let failure = Temporal.ResourceExhaustedFailure(cause: cause, scope: .namespace)
-        return (
-            GRPCStatus(.resourceExhausted, reason),
-            StatusDetails("temporal.api.errordetails.v1.ResourceExhaustedFailure", failure.encoded())
-        )
+    private var details: StatusDetails? {
+        switch self {
+        case .notFound, .invalid, .precondition, .exists, .outdated, .endpointExists: nil
+        case .exhausted: .init(Temporal.ResourceExhaustedFailure(cause: .concurrentLimit, scope: .namespace))
+        case .closing: .init(Temporal.ResourceExhaustedFailure(cause: .busyWorkflow, scope: .namespace))
+        case .notReady: .init("temporal.api.errordetails.v1.WorkflowNotReadyFailure", [])
+        case .namespaceNotFound(let name): .namespaceNotFound(name)
+        case .namespaceExists: .init("temporal.api.errordetails.v1.NamespaceAlreadyExistsFailure", [])
+        case .namespaceDeprecated(let name):
+            .init(Temporal.NamespaceInvalidStateFailure(namespace: name, state: .deprecated))
+        // SDKs know this case by the details of a workflow that has started already.
+        case .scheduleExists: .init(Temporal.WorkflowExecutionAlreadyStartedFailure())
+        case .standaloneExists(let kind, let runID, let requestID):
+            // The two messages have the same fields.
+            StatusDetails(
+                "temporal.api.errordetails.v1.\(kind == .activity ? "Activity" : "NexusOperation")ExecutionAlreadyStartedFailure",
+                Temporal.ActivityExecutionAlreadyStartedFailure(startRequestID: requestID, runID: runID).encoded())
+        case .alreadyStarted(_, let runID, let requestID, let first),
+            .alreadyEnded(_, let runID, let requestID, let first):
+            .init(
+                Temporal.WorkflowExecutionAlreadyStartedFailure(
+                    startRequestID: requestID, runID: runID, firstExecutionRunID: first ?? runID))
+        }
     }
+}
 
-    private static func exists(
-        _ reason: String, _ details: Temporal.WorkflowExecutionAlreadyStartedFailure
-    ) -> (GRPCStatus, StatusDetails?) {
-        (
-            GRPCStatus(.alreadyExists, reason),
-            StatusDetails("temporal.api.errordetails.v1.WorkflowExecutionAlreadyStartedFailure", details.encoded())
-        )
+extension StatusDetails {
+    package init<Failure: ProtobufMessage>(_ failure: Failure) {
+        self.init("\(Failure.protobufName)", failure.encoded())
     }
 }
 

@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralProtobuf
 import RaftoralRouter
@@ -54,9 +53,7 @@ extension TemporalService {
     /// page. Any page after the one with that task would make it repeat finished activities.
     private static let pageSizeOfResetCommand: Int32 = 250
 
-    func getWorkflowExecutionHistoryReverse(
-        _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryReverseRequest
-    ) {
+    func reverseHistory(_ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryReverseRequest) {
         guard call.accept(request.execution) else { return }
         let isForReset = call.clientName == "temporal-cli" && request.maximumPageSize == Self.pageSizeOfResetCommand
         let asked = request.maximumPageSize > 0 ? Int(request.maximumPageSize) : ReversePage.taskCountDefault

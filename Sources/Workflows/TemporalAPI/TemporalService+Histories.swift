@@ -1,4 +1,3 @@
-import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
@@ -12,9 +11,7 @@ extension TemporalService {
     /// No history comes near this id, and sums of lower ones cannot overflow.
     static let impossibleEventID: Int64 = 1 << 40
 
-    func getWorkflowExecutionHistory(
-        _ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryRequest
-    ) {
+    func history(_ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryRequest) {
         guard call.accept(request.execution) else { return }
         workflows.read(for: call) { _ in
             find(request.execution, request.nextPageToken, call) { run, first in
@@ -71,10 +68,10 @@ extension TemporalService {
         if request.historyEventFilterType == .closeEvent {
             // Temporal's command line expects a last event of each run whose status is not `running`.
             if run.isPaused, !request.waitNewEvent, run.history.has(run.history.count) {
-                return Temporal.GetWorkflowExecutionHistoryResponse(history: run.closeEvent(followsRuns: true))
+                return .init(history: run.closeEvent(followsRuns: true))
             }
             if run.isRunning { return nil }
-            return Temporal.GetWorkflowExecutionHistoryResponse(
+            return .init(
                 history: run.closeEvent(followsRuns: call.supports("follows-next-run-id")),
                 propagatedNexusSerializationContext: run.request.propagatedNexusSerializationContext)
         }
@@ -86,7 +83,7 @@ extension TemporalService {
         var next = page.next
         // On an open run the reader may continue to wait.
         if next == nil, request.waitNewEvent, run.isRunning { next = run.history.count + 1 }
-        return Temporal.GetWorkflowExecutionHistoryResponse(
+        return .init(
             history: page.events, nextPageToken: run.position(next),
             propagatedNexusSerializationContext: run.request.propagatedNexusSerializationContext)
     }

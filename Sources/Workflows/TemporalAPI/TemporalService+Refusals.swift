@@ -65,9 +65,7 @@ private final class RefusedCall: WrappingCall {
 extension Temporal.RespondWorkflowTaskFailedRequest {
     /// - Parameter completion: a `RespondWorkflowTaskCompletedRequest`, which is read as far as it is well-formed.
     fileprivate init(_ refusal: RequestRefusal, completion: [UInt8]) {
-        let failure = Temporal.Failure(
-            message: refusal.reason, source: "Server", failureInfo: .serverFailureInfo(Temporal.ServerFailureInfo()))
-        self.init(cause: refusal.cause, failure: failure.encoded())
+        self.init(cause: refusal.cause, failure: Temporal.Failure.ofRefusedTask(refusal.reason).encoded())
         var fields = ProtobufFields(completion[...])
         while let (number, value) = try? fields.next() {
             guard case .bytes(let bytes) = value else { continue }

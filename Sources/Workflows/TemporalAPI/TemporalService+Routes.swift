@@ -1,6 +1,4 @@
-import RaftoralBase
 import RaftoralEngine
-import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralTransport
@@ -12,19 +10,19 @@ extension TemporalService {
         serve(Self.getClusterInfo, on: router)
         serve(Self.listClusters, on: router)
         serve(Self.startWorkflowExecution, on: router)
-        serve(Self.signalWithStartWorkflowExecution, on: router)
-        serve(Self.getWorkflowExecutionHistory, on: router)
-        serve(Self.getWorkflowExecutionHistoryReverse, on: router)
+        serve(Self.signalWithStart, on: router)
+        serve(Self.history, on: router)
+        serve(Self.reverseHistory, on: router)
         serve(report: Self.respondWorkflowTaskFailed, on: router)
-        serve(report: Self.recordActivityTaskHeartbeat, on: router)
-        serve(Self.recordActivityTaskHeartbeatById, on: router)
-        serve(report: Self.respondActivityTaskCompleted, on: router)
-        serve(Self.respondActivityTaskCompletedById, on: router)
-        serve(report: Self.respondActivityTaskFailed, on: router)
-        serve(Self.respondActivityTaskFailedById, on: router)
-        serve(report: Self.respondActivityTaskCanceled, on: router)
-        serve(Self.respondActivityTaskCanceledById, on: router)
-        serve(Self.requestCancelWorkflowExecution, on: router)
+        serve(report: Self.heartbeat, on: router)
+        serve(Self.heartbeatByID, on: router)
+        serve(report: Self.complete, on: router)
+        serve(Self.completeByID, on: router)
+        serve(report: Self.fail, on: router)
+        serve(Self.failByID, on: router)
+        serve(report: Self.confirmCancel, on: router)
+        serve(Self.confirmCancelByID, on: router)
+        serve(Self.requestCancel, on: router)
         serve(Self.signalWorkflowExecution, on: router)
         serve(Self.terminateWorkflowExecution, on: router)
         serve(Self.deleteWorkflowExecution, on: router)
@@ -54,7 +52,7 @@ extension TemporalService {
     @discardableResult
     package func screenPolls<Request: PollRequest>(_ route: Route<Request>) -> Route<Request> {
         route.screen = { call, request in
-            call.accept(unless: Validation.queue(request.taskQueue?.name ?? ""))
+            call.accept(unless: Validation.queue(request.taskQueue.name))
                 && !workflows.endsPoll(call, of: request.workerInstanceKey, in: request.namespaceName)
         }
         route.refuse = refusePoll

@@ -27,7 +27,7 @@ extension TemporalService {
 
     func resetStickyTaskQueue(_ call: any ServiceCall, _ request: Temporal.ResetStickyTaskQueueRequest) {
         guard call.accept(request.execution) else { return }
-        execute(.resetStickyQueue(.init(execution: request.execution)), for: call)
+        execute(.resetStickyQueue(execution: request.execution), for: call)
     }
 
     func shutdownWorker(_ call: any ServiceCall, _ request: Temporal.ShutdownWorkerRequest) {
@@ -72,8 +72,8 @@ extension TemporalService {
             let run = engine.run(token.run)
             // They are handed out already: a worker that has gone gives them back.
             if call.isCancelled {
-                if let next { dispatcher.proposeUntilApplied(.returnWorkflowTask(.init(token: next))) }
-                for token in activities { dispatcher.proposeUntilApplied(.returnActivity(.init(token: token))) }
+                if let next { dispatcher.proposeUntilApplied(.returnWorkflowTask(token: next)) }
+                for token in activities { dispatcher.proposeUntilApplied(.returnActivity(token: token)) }
             }
             let tasks = activities.compactMap { run?.activities.taskAnswer($0) }
             let byteCount = next == nil ? 0 : tasks.reduce(0) { $0 + 8 + $1.encoded().count }
@@ -89,7 +89,7 @@ extension TemporalService {
         guard let token = token(request.taskToken, call) else { return }
         var failure = request
         failure.taskToken = []
-        execute(.failWorkflowTask(.init(token: token, request: failure)), for: call)
+        execute(.failWorkflowTask(token: token, request: failure), for: call)
     }
 
     func respondQueryTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondQueryTaskCompletedRequest) {
@@ -111,34 +111,29 @@ extension TemporalService {
 
     // MARK: - Activities
 
-    func recordActivityTaskHeartbeat(_ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest) {
+    func heartbeat(_ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest) {
         guard let token = token(request.taskToken, call) else { return }
         record(.init(target: .init(token: token), details: request.details, identity: request.identity), for: call) {
             Temporal.RecordActivityTaskHeartbeatResponse(cancelRequested: $0, activityPaused: $1, activityReset: $2)
         }
     }
 
-    func recordActivityTaskHeartbeatById(
-        _ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatByIdRequest
-    ) {
+    func heartbeatByID(_ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatByIdRequest) {
         record(.init(target: request.target, details: request.details, identity: request.identity), for: call) {
             Temporal.RecordActivityTaskHeartbeatByIdResponse(cancelRequested: $0, activityPaused: $1, activityReset: $2)
         }
     }
 
-    func respondActivityTaskCompleted(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedRequest)
-    {
+    func complete(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedRequest) {
         guard let token = token(request.taskToken, call) else { return }
         end(.init(token: token), as: .completed, request.result, by: request.identity, call)
     }
 
-    func respondActivityTaskCompletedById(
-        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedByIdRequest
-    ) {
+    func completeByID(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedByIdRequest) {
         end(request.target, as: .completed, request.result, by: request.identity, call)
     }
 
-    func respondActivityTaskFailed(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedRequest) {
+    func fail(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedRequest) {
         guard let token = token(request.taskToken, call) else { return }
         end(.init(token: token), as: .failed, request.failure, request.lastHeartbeatDetails, by: request.identity, call)
         {
@@ -146,22 +141,18 @@ extension TemporalService {
         }
     }
 
-    func respondActivityTaskFailedById(
-        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedByIdRequest
-    ) {
+    func failByID(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedByIdRequest) {
         end(request.target, as: .failed, request.failure, request.lastHeartbeatDetails, by: request.identity, call) {
             Temporal.RespondActivityTaskFailedByIdResponse(failures: [$0])
         }
     }
 
-    func respondActivityTaskCanceled(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledRequest) {
+    func confirmCancel(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledRequest) {
         guard let token = token(request.taskToken, call) else { return }
         end(.init(token: token), as: .canceled, request.details, by: request.identity, call)
     }
 
-    func respondActivityTaskCanceledById(
-        _ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledByIdRequest
-    ) {
+    func confirmCancelByID(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledByIdRequest) {
         end(request.target, as: .canceled, request.details, by: request.identity, call)
     }
 
@@ -181,9 +172,7 @@ extension TemporalService {
         by identity: String, _ call: any ServiceCall, response: (([UInt8]) -> any WireMessage)? = nil
     ) {
         let end = ExecutionCommand.endActivity(
-            .init(
-                target: target, identity: identity, outcome: outcome, content: content,
-                heartbeatDetails: heartbeatDetails))
+            target: target, identity: identity, outcome: outcome, content: content, heartbeatDetails: heartbeatDetails)
         guard let response, content.count > Validation.payloadByteCountMax else { return execute(end, for: call) }
         let replacement = Temporal.Failure.tooLarge(content, isRetryable: false).encoded()
         execute(end, for: call) { _ in response(replacement) }
@@ -191,9 +180,7 @@ extension TemporalService {
 }
 
 /// A report that names its activity by ids instead of a token.
-private protocol ReportByID {
-    var workflowID: String { get }
-    var runID: String { get }
+private protocol ReportByID: RunNaming {
     var activityID: String { get }
 }
 
@@ -220,7 +207,7 @@ extension PollRequest {
         -> Poller
     {
         let poller = Poller(
-            call: call, key: TaskQueueKey(namespace, name: taskQueue?.name ?? "", type: type), identity: identity,
+            call: call, key: TaskQueueKey(namespace, name: taskQueue.name, type: type), identity: identity,
             workerKey: workerInstanceKey, isSticky: type == .workflow && taskQueue?.kind == .sticky,
             version: WorkerVersion(options: deploymentOptions))
         poller.capabilities = workerVersionCapabilities

@@ -28,7 +28,7 @@ package struct TemporalService: NamespaceService {
         let request = prepared(request)
         execute(.init(runID: node.makeRunID(), request: request), for: call) { result in
             guard case .started(let index, let runID, let isNew, let task) = result else { return nil }
-            if let task, call.isCancelled { dispatcher.proposeUntilApplied(.returnWorkflowTask(.init(token: task))) }
+            if let task, call.isCancelled { dispatcher.proposeUntilApplied(.returnWorkflowTask(token: task)) }
             let run = engine.run(index)
             return Temporal.StartWorkflowExecutionResponse(
                 runID: runID,
@@ -38,9 +38,7 @@ package struct TemporalService: NamespaceService {
         }
     }
 
-    func signalWithStartWorkflowExecution(
-        _ call: any ServiceCall, _ request: Temporal.SignalWithStartWorkflowExecutionRequest
-    ) {
+    func signalWithStart(_ call: any ServiceCall, _ request: Temporal.SignalWithStartWorkflowExecutionRequest) {
         guard call.accept(unless: Validation.start(request.start)) else { return }
         let start = prepared(request.start)
         guard call.accept(unless: Validation.signal(request.signal)) else { return }
@@ -124,7 +122,7 @@ package struct TemporalService: NamespaceService {
     func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
         guard call.accept(unless: Validation.signal(request)) else { return }
-        execute(.signal(.init(request: request)), for: call) { _ in
+        execute(.signal(request: request), for: call) { _ in
             var execution = request.workflowExecution ?? .init()
             if execution.runID.isEmpty {
                 execution.runID = engine.run(workflowID: execution.workflowID, in: namespaceNumber)?.state.runID ?? ""
@@ -134,23 +132,21 @@ package struct TemporalService: NamespaceService {
         }
     }
 
-    func requestCancelWorkflowExecution(
-        _ call: any ServiceCall, _ request: Temporal.RequestCancelWorkflowExecutionRequest
-    ) {
+    func requestCancel(_ call: any ServiceCall, _ request: Temporal.RequestCancelWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
-        execute(.cancel(.init(request: request)), for: call)
+        execute(.cancel(request: request), for: call)
     }
 
     func terminateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.TerminateWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
         var request = request
         if request.reason.isEmpty { request.reason = "terminated by user via frontend" }
-        execute(.terminate(.init(request: request)), for: call)
+        execute(.terminate(request: request), for: call)
     }
 
     func deleteWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DeleteWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
-        execute(.delete(.init(execution: request.workflowExecution)), for: call)
+        execute(.delete(execution: request.workflowExecution), for: call)
     }
 
     // MARK: - Queries
@@ -207,20 +203,18 @@ extension Temporal.StartWorkflowExecutionRequest {
 
 extension Temporal.SignalWithStartWorkflowExecutionRequest {
     fileprivate var start: Temporal.StartWorkflowExecutionRequest {
-        Temporal.StartWorkflowExecutionRequest(
+        .init(
             namespace: namespace, workflowID: workflowID, workflowType: workflowType, taskQueue: taskQueue,
-            input: input,
-            workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout,
+            input: input, workflowExecutionTimeout: workflowExecutionTimeout, workflowRunTimeout: workflowRunTimeout,
             workflowTaskTimeout: workflowTaskTimeout, identity: identity, requestID: requestID,
             workflowIDReusePolicy: workflowIDReusePolicy, retryPolicy: retryPolicy, cronSchedule: cronSchedule,
-            memo: memo,
-            searchAttributes: searchAttributes, header: header, workflowStartDelay: workflowStartDelay,
+            memo: memo, searchAttributes: searchAttributes, header: header, workflowStartDelay: workflowStartDelay,
             workflowIDConflictPolicy: workflowIDConflictPolicy, userMetadata: userMetadata, priority: priority,
             links: links, versioningOverride: versioningOverride)
     }
 
     fileprivate var signal: Temporal.SignalWorkflowExecutionRequest {
-        Temporal.SignalWorkflowExecutionRequest(
+        .init(
             signalName: signalName, input: signalInput, identity: identity, requestID: requestID, header: header,
             links: links)
     }

@@ -44,7 +44,7 @@ package final class ZoneLoader: GroupService {
         } completion: { [self] rules in
             waitingCount -= 1
             guard let rules else { return body(unknown) }
-            group.propose(.timeZone(.init(rules: rules))) { if call.succeeded($0) != nil { body(nil) } }
+            group.propose(.timeZone(rules: rules)) { if call.succeeded($0) != nil { body(nil) } }
         }
     }
 
@@ -57,7 +57,7 @@ package final class ZoneLoader: GroupService {
             let release = Self.release(files)
             return known.filter { $0.release < release }.compactMap { Self.read($0.name, release: release, files) }
         } completion: { [group] later in
-            for rules in later { group.propose(.timeZone(.init(rules: rules))) { _ in } }
+            for rules in later { group.propose(.timeZone(rules: rules)) { _ in } }
         }
     }
 

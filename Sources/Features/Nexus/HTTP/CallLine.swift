@@ -1,6 +1,5 @@
 import DequeModule
 import RaftoralBase
-import RaftoralWorkflows
 
 /// Decides which attempt may call its URL next. Servers take turns, and so do the paths of a server.
 ///

@@ -1,6 +1,4 @@
 import RaftoralBase
-import RaftoralCluster
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralRouter
@@ -27,9 +25,7 @@ final class IncomingTasks {
         guard let request = try? Temporal.NexusRequest(decoding: asked.request), request.variant != nil else {
             return call.fail(.invalidArgument, "the request is no Nexus task")
         }
-        guard workflows.engine.namespaces[asked.targetNamespace] != nil else {
-            return call.failForUnknownNamespace(asked.targetNamespace)
-        }
+        guard workflows.namespace(asked.targetNamespace, for: call) != nil else { return }
         let size = asked.request.count
         guard count < Self.incomingTaskCountMax, byteCount + size <= Self.incomingTaskByteCountMax else {
             return call.fail(.resourceExhausted, "\(count) Nexus requests wait for workers: try again later")

@@ -4,7 +4,6 @@ import RaftoralEngineMessages
 import RaftoralProtoJSON
 import RaftoralTemporalMessages
 import RaftoralTransport
-import RaftoralWorkflows
 
 /// An attempt as a request of Nexus over HTTP, and what the response means.
 struct NexusCall {

@@ -10,12 +10,9 @@ struct NexusContent {
     /// The type is empty if the message has no `Content-Type`.
     let type: String
     let body: [UInt8]
+}
 
-    init(type: String, body: [UInt8]) {
-        self.type = type
-        self.body = body
-    }
-
+extension NexusContent {
     /// A payload with more metadata than its media type can tell, such as an encrypted one, is sent whole.
     init(payload: [UInt8]) {
         let fields = NumberedFields(payload[...])

@@ -1,6 +1,5 @@
 import RaftoralBase
 import RaftoralTemporalMessages
-import RaftoralWorkflows
 
 /// The headers and statuses of Nexus over HTTP.
 enum NexusHeader {

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralMessages

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralEngine
 
 /// The header `Retry-After` (RFC 9110, 10.2.3).
 enum RetryAfter {

@@ -1,11 +1,9 @@
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
-import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralTelemetry
 import RaftoralTemporalMessages
 import RaftoralTransport
-import RaftoralWorkflows
 
 /// Carries attempts of operations and callbacks to URLs, in the order of `CallLine`. Only the leader gets attempts.
 final class URLCarrier: GroupService {

@@ -17,7 +17,7 @@ package struct ClientOptions: ParsableArguments {
     @Option(help: "table or json.")
     package var output: OutputFormat = .table
 
-    @OptionGroup var file: ConfigOption
+    @Option(help: ConfigOption.help, completion: .file()) var config: String?
 
     @OptionGroup(title: "TLS and access") var security: ClientSecurityOptions
 

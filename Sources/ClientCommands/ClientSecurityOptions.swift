@@ -3,19 +3,14 @@ import FoundationEssentials
 import RaftoralAccess
 import RaftoralBase
 
-/// The files by which a node or a client speaks TLS.
-package struct TLSOptions: ParsableArguments {
-    @Option(
-        help: "PEM file of the own certificate, with its intermediate certificates. Turns TLS on.")
-    package var tlsCert: String?
-
-    @Option(help: "PEM file of the key of --tls-cert.")
-    package var tlsKey: String?
-
-    @Option(help: "PEM file of the CAs to accept. Default: the system's CAs.")
-    package var tlsCA: String?
-
-    package init() {}
+/// The help of the files by which a node or a client speaks TLS.
+///
+/// They are no option group: in a debug build, each level of nested groups multiplies the time of ArgumentParser's checks.
+package enum TLSHelp {
+    package static let certificate =
+        "PEM file of the own certificate, with its intermediate certificates. Turns TLS on."
+    package static let key = "PEM file of the key of --tls-cert."
+    package static let trusted = "PEM file of the CAs to accept. Default: the system's CAs."
 }
 
 /// A variable of Temporal's environment configuration that holds a token or PEM text, in the place of a file.
@@ -30,7 +25,9 @@ struct ClientSecurityOptions: ParsableArguments {
     @Flag(help: "Use TLS, and accept the system's CAs. Implied by --tls-ca and --tls-cert.")
     var tls = false
 
-    @OptionGroup var own: TLSOptions
+    @Option(help: ArgumentHelp(TLSHelp.certificate)) var tlsCert: String?
+    @Option(help: ArgumentHelp(TLSHelp.key)) var tlsKey: String?
+    @Option(help: ArgumentHelp(TLSHelp.trusted)) var tlsCA: String?
 
     @Option(help: "The name that the certificates of nodes must have. Turns TLS on. Default: the host that is called.")
     var tlsServerName: String?
@@ -38,19 +35,19 @@ struct ClientSecurityOptions: ParsableArguments {
     @Option(help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.")
     var tokenFile: String?
 
-    var isTLS: Bool { tls || own.tlsCA != nil || own.tlsCert != nil || tlsServerName != nil }
+    var isTLS: Bool { tls || tlsCA != nil || tlsCert != nil || tlsServerName != nil }
 
     /// `environment` with TLS and the credentials.
     func applied(to environment: Environment) throws(SecurityFailure) -> Environment {
         var files = ClientSecurityFiles()
         files.isTLS = isTLS
         files.serverName = tlsServerName
-        files.trusted = own.tlsCA
-        files.certificate = own.tlsCert
-        files.key = own.tlsKey
+        files.trusted = tlsCA
+        files.certificate = tlsCert
+        files.key = tlsKey
         files.token = tokenFile
         let variables = ProcessInfo.processInfo.environment
-        for case let path? in [own.tlsCA, own.tlsCert, own.tlsKey, tokenFile] where VariableFile.isOne(path) {
+        for case let path? in [tlsCA, tlsCert, tlsKey, tokenFile] where VariableFile.isOne(path) {
             files.contents[path] = variables[String(path.dropFirst())]
         }
         return try files.applied(to: environment, environmentToken: variables["RAFTORAL_TOKEN"])

@@ -12,7 +12,7 @@ struct ResourceOptions: ParsableArguments {
     @Option(help: "The least retention that a namespace may be given, from 1s.", transform: TimeSpan.argument)
     var minRetention = TimeSpan(seconds: Int64(WorkflowLimits().retentionMillisecondsMin / 1000))
 
-    @OptionGroup var file: ConfigOption
+    @Option(help: ConfigOption.help, completion: .file()) var config: String?
 
     /// The same as flags, for a node in another process.
     var flags: [String] { ["--memory=\(memory.byteCount)", "--min-retention=\(minRetention.seconds)s"] }

@@ -4,7 +4,9 @@ import RaftoralClientCommands
 
 /// How a node proves who it is, and which callers it accepts.
 struct SecurityOptions: ParsableArguments {
-    @OptionGroup var own: TLSOptions
+    @Option(help: ArgumentHelp(TLSHelp.certificate)) var tlsCert: String?
+    @Option(help: ArgumentHelp(TLSHelp.key)) var tlsKey: String?
+    @Option(help: ArgumentHelp(TLSHelp.trusted)) var tlsCA: String?
 
     @Option(help: "Whether clients need certificates of --tls-ca: none, optional or required.")
     var tlsClientAuth: TLSClientAuthentication = .none
@@ -28,9 +30,9 @@ struct SecurityOptions: ParsableArguments {
 
     var files: SecurityFiles {
         var files = SecurityFiles()
-        files.tlsCertificate = own.tlsCert
-        files.tlsKey = own.tlsKey
-        files.tlsCA = own.tlsCA
+        files.tlsCertificate = tlsCert
+        files.tlsKey = tlsKey
+        files.tlsCA = tlsCA
         files.clientAuthentication = tlsClientAuth
         files.peerCertificate = peerTLSCert
         files.peerKey = peerTLSKey

@@ -1,11 +1,29 @@
 """docs/reference/commands.md and the program's own help have the same commands, flags and defaults."""
 
+import functools
 import re
 
+import pytest
+from nodes import Processes
 from reference_data import REPOSITORY
+from test_documented_commands import DOCUMENTS, lines_of_blocks
 
 PAGE = (REPOSITORY / "docs/reference/commands.md").read_text()
 COMMON = "Flags of all client commands"
+
+
+@pytest.fixture(scope="module")
+def help_of(program, tmp_path_factory):
+    """The help of a command. The tests share it, because a debug build is slow to print it."""
+    processes = Processes(program, tmp_path_factory.mktemp("help"))
+
+    @functools.cache
+    def read(path):
+        code, out, err = processes.run(*path, "--help")
+        assert code == 0, f"{path}: {err}"
+        return out
+
+    return read
 
 
 def documented(heading: str) -> dict[str, str]:
@@ -27,18 +45,17 @@ def helped(text: str) -> dict[str, str]:
     return flags
 
 
-def commands(processes, path: tuple[str, ...] = ()) -> dict[tuple[str, ...], dict[str, str]]:
+def commands(help_of, path: tuple[str, ...] = ()) -> dict[tuple[str, ...], dict[str, str]]:
     """Every command without subcommands, with its flags."""
-    code, out, err = processes.run(*path, "--help")
-    assert code == 0, err
+    out = help_of(path)
     subcommands = re.findall(r"^  ([a-z][a-z-]*) ", out.partition("SUBCOMMANDS:")[2], re.MULTILINE)
     if not subcommands:
         return {path: helped(out)}
-    return {command: flags for name in subcommands for command, flags in commands(processes, (*path, name)).items()}
+    return {command: flags for name in subcommands for command, flags in commands(help_of, (*path, name)).items()}
 
 
-def test_the_page_has_each_flag_of_each_command(processes):
-    found = commands(processes)
+def test_the_page_has_each_flag_of_each_command(help_of):
+    found = commands(help_of)
     assert found.pop(("server", "start-dev")) == found[("dev",)]
     headings = {" ".join(("raftoral", *command)) for command in found}
     assert headings == set(re.findall(r"^##+ (raftoral .*)$", PAGE, re.MULTILINE))
@@ -51,3 +68,31 @@ def test_the_page_has_each_flag_of_each_command(processes):
         assert shown.keys() == expected.keys(), command
         for flag, default in expected.items():
             assert default in shown[flag], f"{command}: the default of {flag} is {default}"
+
+
+def shown_commands():
+    """Every `raftoral …` that a document shows: where, and its words."""
+    for document in DOCUMENTS:
+        shown = re.findall(r"`(raftoral [^`]+)`", document.read_text())
+        for lines in lines_of_blocks(document):
+            shown += [command for line in lines for command in line.split(" && ") if command.startswith("raftoral ")]
+        for command in shown:
+            yield f"{document.name}: {command}", command.split()[1:]
+
+
+def test_flags_of_commands(help_of):
+    """Each subcommand and each flag is one that the program's help lists."""
+    count = 0
+    for where, words in shown_commands():
+        path = ()
+        for word in words:
+            if not re.search(rf"^  {re.escape(word)}(,| |$)", help_of(path).partition("SUBCOMMANDS:")[2], re.MULTILINE):
+                break
+            path += (word,)
+        if not path:
+            path = ("serve",)
+            assert words[0].startswith("-") or words[0] == "…", where
+        for flag in re.findall(r"(?<!\S)--[a-z][a-z-]*", " ".join(words)):
+            assert flag in help_of(path), f"{where}: no {flag}"
+        count += 1
+    assert count > 20

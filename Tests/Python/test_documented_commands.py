@@ -1,5 +1,5 @@
 """Commands that the documents show work: `make` targets in their smallest form on what is built, blocks of commands as they
-stand, flags of single commands against the program's help. `scripts/release-check.sh` runs what takes longer."""
+stand. test_command_reference.py checks the flags of single commands. `scripts/release-check.sh` runs what takes longer."""
 
 import os
 import re
@@ -92,43 +92,6 @@ def lines_of_blocks(document):
             continue
         lines = re.sub(r"\\\n\s*", "", block).splitlines()
         yield [re.sub(r"\s+# .*", "", line) for line in lines]
-
-
-def commands():
-    """Every `raftoral …` that a document shows: where, and its words."""
-    for document in DOCUMENTS:
-        shown = re.findall(r"`(raftoral [^`]+)`", document.read_text())
-        for lines in lines_of_blocks(document):
-            shown += [command for line in lines for command in line.split(" && ") if command.startswith("raftoral ")]
-        for command in shown:
-            yield f"{document.name}: {command}", command.split()[1:]
-
-
-def test_flags_of_commands(processes):
-    """Each subcommand and each flag is one that the program's help lists."""
-    helps = {}
-
-    def help_of(path):
-        if path not in helps:
-            code, out, err = processes.run(*path, "--help")
-            assert code == 0, f"{path}: {err}"
-            helps[path] = out
-        return helps[path]
-
-    count = 0
-    for where, words in commands():
-        path = ()
-        for word in words:
-            if not re.search(rf"^  {re.escape(word)}(,| |$)", help_of(path).partition("SUBCOMMANDS:")[2], re.MULTILINE):
-                break
-            path += (word,)
-        if not path:
-            path = ("serve",)
-            assert words[0].startswith("-") or words[0] == "…", where
-        for flag in re.findall(r"(?<!\S)--[a-z][a-z-]*", " ".join(words)):
-            assert flag in help_of(path), f"{where}: no {flag}"
-        count += 1
-    assert count > 20
 
 
 def test_flags_of_the_simulator(program):

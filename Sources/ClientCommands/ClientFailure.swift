@@ -15,8 +15,8 @@ package enum ClientExit: Int32 {
 
 /// Why a client command failed, for people and scripts.
 package struct ClientFailure: Error {
-    var text: String
-    var exit = ClientExit.failed
+    package var text: String
+    package var exit = ClientExit.failed
     /// The same call may succeed a little later.
     var mayPass = false
     /// The time that the command had for the call is over.

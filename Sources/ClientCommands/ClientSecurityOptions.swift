@@ -21,7 +21,7 @@ package enum VariableFile {
 }
 
 /// How a client command proves who it is, and which CAs it trusts.
-struct ClientSecurityOptions: ParsableArguments {
+package struct ClientSecurityOptions: ParsableArguments {
     @Flag(help: "Use TLS, and accept the system's CAs. Implied by --tls-ca and --tls-cert.")
     var tls = false
 
@@ -35,10 +35,12 @@ struct ClientSecurityOptions: ParsableArguments {
     @Option(help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.")
     var tokenFile: String?
 
-    var isTLS: Bool { tls || tlsCA != nil || tlsCert != nil || tlsServerName != nil }
+    package init() {}
+
+    package var isTLS: Bool { tls || tlsCA != nil || tlsCert != nil || tlsServerName != nil }
 
     /// `environment` with TLS and the credentials.
-    func applied(to environment: Environment) throws(SecurityFailure) -> Environment {
+    package func applied(to environment: Environment) throws(SecurityFailure) -> Environment {
         var files = ClientSecurityFiles()
         files.isTLS = isTLS
         files.serverName = tlsServerName

@@ -79,7 +79,7 @@ public struct NodeConfiguration: Sendable {
     }
 
     /// Where the other nodes reach this one, once it listens on `bound`.
-    func advertised(bound: HostPort) -> HostPort {
+    package func advertised(bound: HostPort) -> HostPort {
         if let advertisedAddress { return advertisedAddress }
         let isWildcard = ["0.0.0.0", "::", "*"].contains(address.host)
         return HostPort(host: isWildcard ? hostName : address.host, port: bound.port)

@@ -29,6 +29,7 @@ public final class DataDirectory {
     /// What a directory may hold that no node has made its own yet, a crash on the way there included.
     private static let namesBeforeIdentity: Set<String> = [
         lockName, IdentityFile.temporaryName, JoinTokenFile.name, JoinTokenFile.temporaryName, "lost+found", "backup",
+        StandbyFile.temporaryName,
     ]
 
     /// Creates the directory when it is missing, locks it, and reads the identity in it. Blocks.
@@ -37,11 +38,22 @@ public final class DataDirectory {
     public static func open(
         _ path: String, disk: any Disk, takesDamagedIdentity: Bool = false, mustExist: Bool = false
     ) throws(StorageError) -> DataDirectory {
+        try open(path, disk, takesDamagedIdentity: takesDamagedIdentity, mustExist: mustExist, takesStandby: false)
+    }
+
+    /// As `open`, but the directory may also have a `StandbyFile` in place of an identity.
+    package static func openForStandby(_ path: String, disk: any Disk) throws(StorageError) -> DataDirectory {
+        try open(path, disk, takesDamagedIdentity: false, mustExist: false, takesStandby: true)
+    }
+
+    private static func open(
+        _ path: String, _ disk: any Disk, takesDamagedIdentity: Bool, mustExist: Bool, takesStandby: Bool
+    ) throws(StorageError) -> DataDirectory {
         try onDisk { () throws(DiskError) in
             if mustExist { _ = try disk.list(path) } else { try disk.createDurableDirectory(path) }
         }
         // Before the lock leaves a file in what may be somebody else's directory.
-        try refuseForeign(path, disk)
+        try refuseForeign(path, disk, takesStandby)
         let lock: any DiskLock
         do {
             lock = try disk.lock(filePath(path, lockName))
@@ -51,7 +63,7 @@ public final class DataDirectory {
             throw StorageError(error)
         }
         do {
-            try refuseForeign(path, disk)
+            try refuseForeign(path, disk, takesStandby)
             // A process that was killed can have left the name of its identity in the memory of the system only.
             try onDisk { () throws(DiskError) in try disk.synchronizeDirectory(path) }
             let directory = DataDirectory(path: path, disk: disk, lock: lock)
@@ -77,12 +89,13 @@ public final class DataDirectory {
         self.lock = lock
     }
 
-    private static func refuseForeign(_ path: String, _ disk: any Disk) throws(StorageError) {
+    private static func refuseForeign(_ path: String, _ disk: any Disk, _ takesStandby: Bool) throws(StorageError) {
         let names = try onDisk { () throws(DiskError) in try disk.list(path) }
         guard !names.contains(IdentityFile.name),
             let other = names.first(where: { !namesBeforeIdentity.contains($0) })
         else { return }
-        throw .foreign(directory: path, found: other)
+        guard names.contains(StandbyFile.name) else { throw .foreign(directory: path, found: other) }
+        guard takesStandby else { throw .foreign(directory: path, found: StandbyFile.name) }
     }
 
     private static func readIdentity(_ path: String, _ disk: any Disk) throws(StorageError) -> KeptIdentity? {

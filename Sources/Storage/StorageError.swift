@@ -37,6 +37,9 @@ extension StorageError: CustomStringConvertible {
                 + "use the version of the program that wrote it, or a later one"
         case .lockedByAnotherProcess(let directory):
             "\(directory) is in use by another process: stop that one, or give this node a directory of its own"
+        case .foreign(let directory, StandbyFile.name):
+            "\(directory) belongs to a standby that has not been promoted: run 'raftoral standby' on it, or make it "
+                + "a node with 'raftoral standby promote'"
         case .foreign(let directory, let found):
             "\(directory) is not a data directory, as it holds \(found) and no identity file: "
                 + "give an empty directory, or one that a node has used before"

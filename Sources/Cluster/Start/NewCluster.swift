@@ -17,22 +17,13 @@ struct NewCluster {
     var groups: [Group]
 
     /// Who the one node is, and the directory of its cluster. Nil when all node ids are spent.
-    ///
-    /// Ids of the old cluster stay spent: by them the state remembers who proposed what.
     static func successor(
         of old: MembershipState, address: HostPort, _ random: inout SeededRandom
     ) -> (NodeIdentity, MembershipState)? {
-        let spent = Set(old.removedNodeIDs + old.members.map(\.nodeID)).ordered()
-        let id = NodeID(max(old.highestNodeID, spent.last ?? .none).rawValue + 1)
-        guard id <= MembershipMachine.highestAssignableID else { return nil }
-        let identity = NodeIdentity(
-            clusterID: makeClusterID(&random), nodeID: id, incarnation: 0, advertisedAddress: address.description,
-            groups: old.groupIDs.ordered())
-        let membership = MembershipState(
-            clusterID: identity.clusterID, highestNodeID: id,
-            members: [MembershipRecord(nodeID: id, address: address.description)], groupIDs: old.groupIDs,
-            removedNodeIDs: spent, protocolLevel: old.protocolLevel)
-        return (identity, membership)
+        let member = MembershipRecord(address: address.description)
+        return Succession.membership(after: old, of: [member], &random).map {
+            (NodeIdentity($0.members[0], of: $0), $0)
+        }
     }
 
     /// Writes the groups' state stores and their log durably. A store that exists keeps the ended runs that no machine has.

@@ -1,0 +1,84 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRaft
+import RaftoralStorage
+
+/// The step from the last state of one cluster to the first state of its successor. It depends only on that state and on the new
+/// membership, so standbys and readers of an archive each take it alone, with equal results.
+package enum Succession {
+    /// Draws the id of a new cluster, and gives its members their ids. Returns nil when all node ids are spent.
+    ///
+    /// Ids of the old cluster stay spent: by them the state remembers who proposed what.
+    package static func membership(
+        after old: MembershipState, of members: [MembershipRecord], _ random: inout SeededRandom
+    ) -> MembershipState? {
+        let spent = Set(old.removedNodeIDs + old.members.map(\.nodeID)).ordered()
+        var (highest, members) = (max(old.highestNodeID, spent.last ?? .none), members)
+        for place in members.indices {
+            guard highest < MembershipMachine.highestAssignableID else { return nil }
+            highest = NodeID(highest.rawValue + 1)
+            members[place].nodeID = highest
+        }
+        return MembershipState(
+            clusterID: makeClusterID(&random), highestNodeID: highest, members: members, groupIDs: old.groupIDs,
+            removedNodeIDs: spent, protocolLevel: old.protocolLevel)
+    }
+
+    /// Takes the step in `machine`, which is at `head`. The batch takes it in the machine's store, and touches no run.
+    package static func batch(of machine: any StateMachine, after head: StateHead, members: MembershipState)
+        -> StateBatch
+    {
+        let metadata = SnapshotMetadata(
+            index: head.metadata.index + 1, term: head.metadata.term + 1,
+            confState: ConfState(voters: members.members.map(\.nodeID)))
+        machine.didRewind(to: metadata.index)
+        return machine.firstBatch(StateHead(metadata: metadata, digest: head.digest))
+    }
+
+    /// Makes a directory whose store of workflows is at `last` that of `member`, in place. The identity comes last, so this can be
+    /// repeated after a failure or a crash. The node's first start begins the log after the stores. Blocks.
+    package static func convert(
+        _ directory: DataDirectory, at last: LogIndex, into member: MembershipRecord, of members: MembershipState,
+        machines: StateMachines, environment: Environment, limits: Limits
+    ) throws(NodeError) -> NodeIdentity {
+        invariant(directory.identity == nil, "the data of a node is never converted")
+        for group in [GroupID.firstWorkflows, .membership] {
+            let store = try onStorage { () throws(StorageError) in
+                try StateStore(
+                    group, directory: directory.statePath, schema: machines.schema, disk: environment.disk,
+                    work: environment.work, limits: limits.state)
+            }
+            defer { store.close() }
+            let first: StateBatch
+            if group == .membership {
+                let empty = StateHead(metadata: SnapshotMetadata(index: 0, term: 0, confState: ConfState()), digest: 0)
+                first = batch(of: MembershipMachine(members), after: empty, members: members)
+            } else {
+                let stored = try onStorage(store.load)
+                if let found = stored?.head.metadata, found.index == last + 1,
+                    found.confState.voters.contains(member.nodeID)
+                {
+                    continue
+                }
+                guard let stored, stored.head.metadata.index == last else {
+                    throw .cannotRestore(group: group, reason: "\(store.path) is not at index \(last) of the seal")
+                }
+                let machine = machines.make(group)
+                try machine.restore(stored, of: group)
+                first = batch(of: machine, after: stored.head, members: members)
+            }
+            try onStorage { () throws(StorageError) in try store.begin(with: first) }
+        }
+        let identity = NodeIdentity(member, of: members)
+        try onStorage { () throws(StorageError) in try directory.saveIdentity(identity) }
+        return identity
+    }
+}
+
+extension NodeIdentity {
+    init(_ member: MembershipRecord, of members: MembershipState) {
+        self.init(
+            clusterID: members.clusterID, nodeID: member.nodeID, incarnation: 0, advertisedAddress: member.address,
+            groups: members.groupIDs.ordered())
+    }
+}

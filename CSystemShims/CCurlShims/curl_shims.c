@@ -2,6 +2,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <pthread.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +21,9 @@
     X(_GLOBAL_DEFAULT, 3) X(_ERROR_SIZE, 256) X(MSG_DONE, 1) X(_POLL_IN, raftoral_curl_readable) \
     X(_POLL_OUT, raftoral_curl_writable) X(_POLL_REMOVE, raftoral_curl_remove) X(_CSELECT_IN, raftoral_curl_readable) \
     X(_CSELECT_OUT, raftoral_curl_writable) X(_SOCKET_TIMEOUT, raftoral_curl_no_socket) \
-    X(OPT_ACCEPT_ENCODING, 10102) X(E_PEER_FAILED_VERIFICATION, 60) X(E_SSL_CACERT_BADFILE, 77)
+    X(OPT_ACCEPT_ENCODING, 10102) X(E_PEER_FAILED_VERIFICATION, 60) X(E_SSL_CACERT_BADFILE, 77) \
+    X(OPT_CUSTOMREQUEST, 10036) X(OPT_UPLOAD, 46) X(OPT_INFILESIZE, 14) X(OPT_READFUNCTION, 20012) X(OPT_READDATA, 10009) \
+    X(OPT_SEEKFUNCTION, 20167) X(OPT_SEEKDATA, 10168)
 #define DECLARE(name, value) k##name = value,
 enum { CONSTANTS(DECLARE) kINFO_CAPATH = 0x10003E };
 
@@ -76,6 +79,8 @@ const char *raftoral_curl_load(void) {
 
 struct raftoral_curl_transfer {
     void *easy, *headers, *addresses, *owner;
+    raftoral_curl_give give_body;
+    size_t body_offset;
     int result;
     char error[k_ERROR_SIZE];
 };
@@ -141,13 +146,36 @@ static bool set_authorities(void *easy, const char *ca_file, bool uses_bundle) {
     return !has_folder || (uses_bundle ? SET(CAPATH, (char *)NULL) : SET(CAINFO, (char *)NULL));
 }
 
-raftoral_curl_transfer *raftoral_curl_post(
-    raftoral_curl_multi *multi, const char *url, const char *header_lines, const void *body, long body_byte_count,
-    const char *addresses, const char *ca_file, bool uses_bundle, void *owner, raftoral_curl_take take_header,
-    raftoral_curl_take take_body) {
+static size_t read_body(char *bytes, size_t size, size_t count, void *data) {
+    raftoral_curl_transfer *transfer = data;
+    size_t given = transfer->give_body(bytes, transfer->body_offset, size * count, transfer->owner);
+    transfer->body_offset += given;
+    return given;
+}
+
+/// libcurl sends a request again when it finds that the server has closed an idle connection.
+static int seek_body(void *data, int64_t offset, int origin) {
+    if (origin != SEEK_SET || offset < 0) return 1;
+    ((raftoral_curl_transfer *)data)->body_offset = (size_t)offset;
+    return 0;
+}
+
+static bool set_method(raftoral_curl_transfer *transfer, const char *method, const void *body, long byte_count) {
+    void *easy = transfer->easy;
+    if (strcmp(method, "POST") == 0) return SET(POSTFIELDSIZE, byte_count) && SET(COPYPOSTFIELDS, byte_count ? body : "");
+    if (strcmp(method, "PUT") != 0) return SET(CUSTOMREQUEST, method);
+    return SET(UPLOAD, 1L) && SET(INFILESIZE, byte_count) && SET(READFUNCTION, read_body) && SET(READDATA, transfer)
+        && SET(SEEKFUNCTION, seek_body) && SET(SEEKDATA, transfer);
+}
+
+raftoral_curl_transfer *raftoral_curl_start(
+    raftoral_curl_multi *multi, const char *method, const char *url, const char *header_lines, const void *body,
+    long body_byte_count, const char *addresses, const char *ca_file, bool uses_bundle, void *owner,
+    raftoral_curl_give give_body, raftoral_curl_take take_header, raftoral_curl_take take_body) {
     raftoral_curl_transfer *transfer = calloc(1, sizeof *transfer);
     if (!transfer) return NULL;
     transfer->owner = owner;
+    transfer->give_body = give_body;
     void *easy = transfer->easy = curl.easy_init();
     bool is_set = easy != NULL;
     for (const char *line = header_lines; is_set && *line; line += strlen(line) + 1) is_set = append(&transfer->headers, line);
@@ -160,8 +188,8 @@ raftoral_curl_transfer *raftoral_curl_post(
         && SET(PROXY, "") && SET(FOLLOWLOCATION, 0L) && SET(SSL_VERIFYPEER, 1L) && SET(SSL_VERIFYHOST, 2L)
         && SET(SSLVERSION, (long)k_SSLVERSION_TLSv1_2) && set_authorities(easy, ca_file, uses_bundle)
         && SET(HTTP_VERSION, (long)k_HTTP_VERSION_1_1) && SET(NOSIGNAL, 1L) && SET(SOCKOPTFUNCTION, close_on_exec)
-        && SET(HTTPHEADER, transfer->headers) && SET(POSTFIELDSIZE, body_byte_count)
-        && SET(COPYPOSTFIELDS, body_byte_count ? body : "") && SET(HEADERFUNCTION, take_header) && SET(HEADERDATA, owner)
+        && SET(HTTPHEADER, transfer->headers) && set_method(transfer, method, body, body_byte_count)
+        && SET(HEADERFUNCTION, take_header) && SET(HEADERDATA, owner)
         && SET(WRITEFUNCTION, take_body) && SET(WRITEDATA, owner) && SET(ERRORBUFFER, transfer->error)
         && SET(PRIVATE, transfer) && SET(ACCEPT_ENCODING, "identity");
     if (is_set && curl.multi_add_handle(multi, easy) == 0) return transfer;

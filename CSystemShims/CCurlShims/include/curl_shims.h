@@ -17,6 +17,8 @@ typedef int (*raftoral_curl_watch)(void *_Nullable easy, int socket, int events,
 typedef int (*raftoral_curl_wake)(void *_Nullable multi, long milliseconds, void *_Nullable owner);
 /// Takes `count` bytes of a response, and returns `count`; anything else ends the transfer.
 typedef size_t (*raftoral_curl_take)(char *_Nullable bytes, size_t one, size_t count, void *_Nullable owner);
+/// Copies up to `count` bytes of a request's body, from `offset` on, and returns their number.
+typedef size_t (*raftoral_curl_give)(char *_Nullable bytes, size_t offset, size_t count, void *_Nullable owner);
 
 raftoral_curl_multi *_Nullable raftoral_curl_open(
     void *_Nonnull owner, raftoral_curl_watch _Nonnull watch, raftoral_curl_wake _Nonnull wake, long idle_connection_count_max);
@@ -26,15 +28,17 @@ void raftoral_curl_act(raftoral_curl_multi *_Nonnull multi, int socket, int even
 /// The owner of a transfer that has ended; NULL when there is no further one.
 void *_Nullable raftoral_curl_next_ended(raftoral_curl_multi *_Nonnull multi);
 
-/// Starts a POST. Everything is copied. NULL: libcurl has refused an option, or has no memory.
+/// Starts a request. Everything is copied. NULL: libcurl has refused an option, or has no memory.
+/// - `body`: of a POST. That of a PUT may be large, so it comes in pieces from `give_body`. Other methods have none.
 /// - `header_lines`: each ends with a NUL, and an empty one ends the list.
 /// - `addresses`: "+HOST:PORT:ADDRESS,…" for a host that is a name, which libcurl then never resolves by itself.
 /// - `ca_file`: in the place of the system's authorities.
 /// - `uses_bundle`: where the system has a folder of authorities and a bundle, which of the two counts.
-raftoral_curl_transfer *_Nullable raftoral_curl_post(
-    raftoral_curl_multi *_Nonnull multi, const char *_Nonnull url, const char *_Nonnull header_lines, const void *_Nullable body,
-    long body_byte_count, const char *_Nullable addresses, const char *_Nullable ca_file, bool uses_bundle, void *_Nonnull owner,
-    raftoral_curl_take _Nonnull take_header, raftoral_curl_take _Nonnull take_body);
+raftoral_curl_transfer *_Nullable raftoral_curl_start(
+    raftoral_curl_multi *_Nonnull multi, const char *_Nonnull method, const char *_Nonnull url, const char *_Nonnull header_lines,
+    const void *_Nullable body, long body_byte_count, const char *_Nullable addresses, const char *_Nullable ca_file,
+    bool uses_bundle, void *_Nonnull owner, raftoral_curl_give _Nonnull give_body, raftoral_curl_take _Nonnull take_header,
+    raftoral_curl_take _Nonnull take_body);
 /// Of a transfer that has ended: why it has failed, or NULL.
 const char *_Nullable raftoral_curl_failure(raftoral_curl_transfer *_Nonnull transfer);
 /// Of a transfer that has ended: the server's certificate could not be verified, so nothing was sent.

@@ -1,13 +1,16 @@
 import RaftoralBase
 import RaftoralCCurlShims
 
-/// One POST: the name is resolved, then libcurl transfers. One timer bounds both.
+/// One request: the name is resolved, then libcurl transfers. One timer bounds both.
 final class CurlCall {
     typealias Outcome = Result<OutsideResponse, OutsideFailure>
 
     /// For how long a node reads a body that it does not need after a 2xx, so that the connection can serve the next call.
     static let needlessBodyMillisecondsMax: UInt64 = 200
+    /// A PUT of this size asks before it sends its body, because a server that refuses it may reset the connection.
+    static let announcedBodyByteCountMin = 1 << 20
 
+    private let method: CurlClient.Method
     private let request: OutsideRequest
     private let client: CurlClient
     private var completion: ((Outcome) -> Void)?
@@ -24,8 +27,15 @@ final class CurlCall {
     /// Why the first of the two has not verified the server.
     private var firstDistrust: String?
     private var bodyTimer: (any ScheduledTimer)?
+    private var silenceTimer: (any ScheduledTimer)?
+    private var progressedAt: Nanoseconds
 
-    init(_ request: OutsideRequest, of client: CurlClient, completion: @escaping (Outcome) -> Void) {
+    init(
+        _ method: CurlClient.Method, _ request: OutsideRequest, of client: CurlClient,
+        completion: @escaping (Outcome) -> Void
+    ) {
+        self.method = method
+        progressedAt = client.loop.clock.now
         self.request = request
         self.client = client
         self.completion = completion
@@ -52,12 +62,21 @@ final class CurlCall {
         }
     }
 
+    func limitSilence(to limit: Nanoseconds) {
+        let (clock, seen) = (client.loop.clock, progressedAt)
+        silenceTimer = clock.schedule(after: seen + limit - min(seen + limit, clock.now)) { [self] in
+            guard progressedAt == seen else { return limitSilence(to: limit) }
+            breakOff("the server was silent for \(limit / 1_000_000) ms")
+        }
+    }
+
     /// Nil: without the completion.
     func end(_ outcome: Outcome?) {
         guard let completion else { return }
         self.completion = nil
         timer?.cancel()
         bodyTimer.take()?.cancel()
+        silenceTimer.take()?.cancel()
         resolution?.cancel()
         if let transfer, let multi = client.multi { raftoral_curl_free(multi, transfer) }
         (timer, resolution, transfer) = (nil, nil, nil)
@@ -102,17 +121,21 @@ final class CurlCall {
         var lines = request.fields.map { name, value in
             value.allSatisfy { $0 == " " || $0 == "\t" } ? "\(name);" : "\(name): \(value)"
         }
-        lines += ["expect:"] + (request.fields.contains { $0.name == "content-type" } ? [] : ["content-type:"])
+        let asksFirst = method == .put && request.body.count >= Self.announcedBodyByteCountMin
+        lines.append(asksFirst ? "expect: 100-continue" : "expect:")
+        if !request.fields.contains(where: { $0.name == "content-type" }) { lines.append("content-type:") }
         return lines.map { $0 + "\0" }.joined()
     }
 
     private func send(addresses: String?) {
         guard let multi = client.multi else { return fail(after: 0, "the HTTP client is closed") }
         self.addresses = addresses
-        transfer = raftoral_curl_post(
-            multi, request.target.url.text, headerLines, request.body, request.body.count, addresses, client.caFile,
-            usesBundle,
-            Unmanaged.passUnretained(self).toOpaque(),
+        transfer = raftoral_curl_start(
+            multi, method.rawValue, request.target.url.text, headerLines, request.body, request.body.count, addresses,
+            client.caFile, usesBundle, Unmanaged.passUnretained(self).toOpaque(),
+            { bytes, offset, count, owner in
+                CurlCall.from(owner)?.give(UnsafeMutableRawBufferPointer(start: bytes, count: count), from: offset) ?? 0
+            },
             { bytes, _, count, owner in
                 CurlCall.from(owner)?.take(line: UnsafeRawBufferPointer(start: bytes, count: count)) == true ? count : 0
             },
@@ -122,7 +145,15 @@ final class CurlCall {
         if transfer == nil { fail(after: 0, "libcurl has refused the call: it needs release 7.75 or later, with TLS") }
     }
 
+    private func give(_ buffer: UnsafeMutableRawBufferPointer, from offset: Int) -> Int {
+        progressedAt = client.loop.clock.now
+        let piece = request.body.dropFirst(offset).prefix(buffer.count)
+        piece.withUnsafeBytes { buffer.copyMemory(from: $0) }
+        return piece.count
+    }
+
     private func take(line: UnsafeRawBufferPointer) -> Bool {
+        progressedAt = client.loop.clock.now
         headerByteCount += line.count
         guard headerByteCount <= OutsideRequest.outsideHeaderByteCountMax else {
             refusal = "the headers of the response have more than \(OutsideRequest.outsideHeaderByteCountMax) bytes"
@@ -146,6 +177,7 @@ final class CurlCall {
     }
 
     private func take(body: UnsafeRawBufferPointer) -> Bool {
+        progressedAt = client.loop.clock.now
         guard response.body.count + body.count <= request.responseByteCountMax else {
             (response.body, response.isCut) = ([], true)
             return false

@@ -5,6 +5,8 @@ import RaftoralCUVShims
 
 /// libcurl's multi socket interface on the loop: libcurl says which sockets and which time to wait for, and the loop calls back.
 package final class CurlClient: HTTPClient, LoopResource {
+    package enum Method: String, Sendable { case get = "GET", put = "PUT", post = "POST", delete = "DELETE" }
+
     /// Connections to URLs that a node keeps open for further calls.
     static let idleOutsideConnectionCountMax = 32
     /// Threads that resolve the names in URLs. They are apart from those for the names of nodes, which must not wait for them.
@@ -24,13 +26,15 @@ package final class CurlClient: HTTPClient, LoopResource {
     private var timer: (any ScheduledTimer)?
 
     /// Loads libcurl, which reads files. From any thread.
-    package static func load() throws(OutsideFailure) {
+    package static func load(
+        for purpose: String = "--allow-url", otherwise: String = "leave --allow-url out: then the node calls no URL"
+    ) throws(OutsideFailure) {
         guard let reason = raftoral_curl_load() else { return }
         throw OutsideFailure(
             """
-            --allow-url needs libcurl, which cannot be loaded: \(String(cString: reason))
+            \(purpose) needs libcurl, which cannot be loaded: \(String(cString: reason))
               • Install it: the package is libcurl4 on Debian and Ubuntu.
-              • Or leave --allow-url out: then the node calls no URL.
+              • Or \(otherwise).
             """)
     }
 
@@ -55,7 +59,16 @@ package final class CurlClient: HTTPClient, LoopResource {
     package func post(
         _ request: OutsideRequest, completion: @escaping (Result<OutsideResponse, OutsideFailure>) -> Void
     ) -> () -> Void {
-        let call = CurlCall(request, of: self, completion: completion)
+        send(.post, request, silenceMax: nil, completion: completion)
+    }
+
+    /// Works as `post` does. The call also fails when no byte has moved for `silenceMax`, so a large body can have a long timeout.
+    package func send(
+        _ method: Method, _ request: OutsideRequest, silenceMax: Nanoseconds?,
+        completion: @escaping (Result<OutsideResponse, OutsideFailure>) -> Void
+    ) -> () -> Void {
+        let call = CurlCall(method, request, of: self, completion: completion)
+        if let silenceMax { call.limitSilence(to: silenceMax) }
         calls[ObjectIdentifier(call)] = call
         call.start()
         return { [weak call] in call?.end(nil) }

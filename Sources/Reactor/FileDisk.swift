@@ -29,19 +29,40 @@ public final class FileDisk: Disk {
         }
     }
 
+    /// Creates no directory above `path`, and makes nothing durable. Harmless when the name exists.
+    package func createSubdirectory(_ path: String) throws(DiskError) {
+        try checkPath(path, "create directory")
+        if mkdir(path, 0o700) == 0 { return giveDirectoryToOwner(path) }
+        if errno != EEXIST { throw creationFailure(errno, "create directory", path) }
+    }
+
     public func list(_ directory: String) throws(DiskError) -> [String] {
+        var names: [String] = []
+        try scan(directory) { name, _ in
+            names.append(name)
+            return true
+        }
+        return names.ordered()
+    }
+
+    /// Shows `visit` the names in a directory, in any order, until it returns false. A symbolic link counts as its target.
+    package func scan(_ directory: String, _ visit: (_ name: String, _ isDirectory: () -> Bool) -> Bool)
+        throws(DiskError)
+    {
         try checkPath(directory, "list")
         guard let stream = opendir(directory) else { throw DiskError(errno: errno, "list", directory) }
         defer { closedir(stream) }
-        var names: [String] = []
         while true {
             errno = 0
             guard let entry = readdir(stream) else { break }
             let name = String(cString: raftoral_directory_entry_name(entry))
-            if name != ".", name != ".." { names.append(name) }
+            if name == "." || name == ".." { continue }
+            let type = Int(entry.pointee.d_type)
+            guard visit(name, { type == DT_DIR || (type != DT_REG && isDirectory(directory + "/" + name)) }) else {
+                return
+            }
         }
         if errno != 0 { throw DiskError(errno: errno, "list", directory) }
-        return names.ordered()
     }
 
     public func open(_ path: String, _ mode: DiskOpenMode) throws(DiskError) -> any DiskFile {
@@ -178,7 +199,7 @@ public final class FileDisk: Disk {
 }
 
 extension DiskError {
-    init(errno number: Int32, _ operation: String, _ path: String) {
+    package init(errno number: Int32, _ operation: String, _ path: String) {
         let kind: Kind =
             switch number {
             case ENOSPC, EDQUOT: .noSpace

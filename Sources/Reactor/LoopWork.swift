@@ -15,7 +15,7 @@ final class LoopWork: Work {
 }
 
 /// What a body returned, on its way to the loop.
-private final class OutputSlot<Output: Sendable>: @unchecked Sendable {
+final class OutputSlot<Output: Sendable>: @unchecked Sendable {
     // Unchecked, because the threads hand the item over under a lock: the body has ended before the completion begins.
     var output: Output?
 

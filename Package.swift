@@ -17,7 +17,7 @@ let imports: KeyValuePairs = [
     "Generated/EngineMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages CEngineMessages",
     "Generated/OperatorMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages",
     "Access": "Transport Messages",
-    "ObjectStores": "Reactor Glibc",
+    "ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
     "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule",

@@ -26,6 +26,7 @@ versions() { make versions; }
 migration() { PYTEST_ADDOPTS="-k 'migration or killed'" make versions PREVIOUS=343bc61; }
 examples() { scripts/old-examples.sh; }
 simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed; }
+models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make crash; }
 churn() { make churn; }
 temporal() { make kills-temporal && make kills-deploy && make polls-temporal && make kills-orders; }
@@ -56,7 +57,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate kills churn temporal everything failover ui address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate models kills churn temporal everything failover ui address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

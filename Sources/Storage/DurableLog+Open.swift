@@ -4,8 +4,9 @@ import RaftoralRaft
 extension DurableLog {
     /// Opens the log in `directory`, which is created when it is missing, and gives what it holds of each group.
     /// Blocks. A torn last batch is cut off; damage anywhere else is refused, and nothing is changed then.
+    /// - Parameter retained: this group keeps its compacted entries until the first call of `retain`.
     public static func open(
-        directory: String, disk: any Disk, work: any Work, limits: LogLimits
+        directory: String, disk: any Disk, work: any Work, limits: LogLimits, retaining retained: GroupID? = nil
     ) throws(StorageError) -> (DurableLog, [GroupID: RecoveredGroup]) {
         try onDisk { () throws(DiskError) in try disk.createDurableDirectory(directory) }
         let recovery = try LogRecovery(directory: directory, disk: disk)
@@ -26,6 +27,12 @@ extension DurableLog {
         let log = DurableLog(
             directory: directory, disk: disk, work: work, limits: limits, recovery: recovery, active: active,
             next: try preparedSegment(recovery, directory: directory, disk: disk))
+        if let retained {
+            log.retained[retained] = 0
+            if let terms = recovery.terms[retained], terms.start ?? 0 < log.terms[retained]?.start ?? 0 {
+                log.terms[retained] = terms
+            }
+        }
         log.mayRemove = true
         log.maintain()
         return (log, recovery.groups)

@@ -145,6 +145,8 @@ struct LogRecovery {
     var torn: (path: String, range: Range<UInt64>)?
     /// Segments that were prepared and not yet used.
     var unused: [UInt64] = []
+    /// The terms of all entries in the segments, also of those that are compacted.
+    var terms: [GroupID: TermMap] = [:]
 
     init(directory: String, disk: any Disk) throws(StorageError) {
         var fold = GroupFold()
@@ -166,7 +168,7 @@ struct LogRecovery {
             var segment = Segment(number: number, path: path)
             var isHead = true
             while let records = try reader.next() {
-                try Self.take(records, isHead: isHead, isOldest: isOldest, path, &fold, &segment)
+                try take(records, isHead: isHead, isOldest: isOldest, path, &fold, &segment)
                 isHead = false
             }
             if isOldest, number > 1, reader.lastBatch == nil {
@@ -206,7 +208,7 @@ struct LogRecovery {
         }
     }
 
-    private static func take(
+    private mutating func take(
         _ records: [LocatedRecord], isHead: Bool, isOldest: Bool, _ path: String, _ fold: inout GroupFold,
         _ segment: inout Segment
     ) throws(StorageError) {
@@ -224,12 +226,14 @@ struct LogRecovery {
                     problem = "the state of group \(group) is not at the head of a segment"
                 } else if isOldest {
                     problem = fold.begin(group, with: state)
+                    terms[group] = TermMap(after: state.last)
                 } else if fold.state(of: group) != state {
                     problem = "the state of group \(group) is not the one that the segments before lead to"
                 }
             case .record(let record):
                 problem = fold.take(record)
                 segment.observe(record)
+                terms[record.group, default: TermMap(after: LogPoint())].observe(record)
             }
             if let problem { throw .damaged(file: path, offset: located.offset, reason: problem) }
         }

@@ -9,6 +9,8 @@ struct TermMap {
 
     init() {}
 
+    init(after start: LogPoint) { beginnings = [start] }
+
     init(_ group: RecoveredGroup) {
         beginnings = [group.start]
         take(group.entries)

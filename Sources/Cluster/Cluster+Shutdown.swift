@@ -29,6 +29,11 @@ extension Cluster {
             groups.allSatisfy { !$0.isLeader || $0.successor() == nil }
                 && server.openCallCount <= peers.inboundStreams.count
         }
+        if let archiveSource, archiveSource.isWorthAwaiting {
+            await wait(until: deadline) { [node, applied = group.appliedIndex] in
+                node.archive.index >= applied || !archiveSource.isWorthAwaiting
+            }
+        }
         // Only the peers' own streams are left; they would never end by themselves.
         for (_, stream) in peers.inboundStreams {
             stream.finish(GRPCStatus(code: .unavailable, message: "node \(node.id) is shutting down"))

@@ -12,6 +12,8 @@ public final class Cluster {
     package let node: NodeContext
     package let router: Router
     package let memberList = MemberList()
+    /// Nil: this node has no archive.
+    package let archiveSource: ArchiveSource?
     /// Called once when the node stops by itself: it was removed from the cluster, or its disk failed.
     package var onStop: (NodeError) -> Void = { _ in }
     /// Answers a peer's envelope that carries a command instead of a Raft message.
@@ -77,6 +79,8 @@ public final class Cluster {
         let membershipGroup = LocalGroup(groups[0], node: node, peers: peers, disk: disk, time: time, store: nil)
         localGroup = LocalGroup(
             groups[1], node: node, peers: peers, disk: disk, time: time, store: stores[groups[1].id])
+        archiveSource = ArchiveSource(localGroup, peers: peers, durableLog: durableLog, stores: stores)
+        (mailbox.archive, stores.archive) = (archiveSource, archiveSource)
         catchUps = CatchUpSender(node: node, groups: groups, durableLog: durableLog, peers: peers, mailbox: mailbox)
         snapshotSender = SnapshotSender(node: node, groups: groups, stores: stores, catchUps: catchUps)
         snapshotReceiver = SnapshotReceiver(node: node, groups: groups, stores: stores, peers: peers, mailbox: mailbox)
@@ -136,6 +140,7 @@ public final class Cluster {
         writes.onFailed = { [node] in node.stop(because: .storage($0)) }
         writes.onTimed = { [weak disk] in disk?.recordWrite(took: $0) }
         backups.onFailure = { [weak self] in _ = self?.beginRepair(for: $0) }
+        archiveSource?.onFailure = backups.onFailure
         disk.reserve.measure()
         stores.neededIndex = { [weak snapshotSender] in snapshotSender?.oldestIndex(of: $0) }
         for group in groups {
@@ -345,7 +350,7 @@ public final class Cluster {
         for service in services { service.tick() }
         snapshotSender.tick()
         catchUps.tick()
-        for group in groups { durableLog.retain(group.id, after: snapshotSender.oldestIndex(of: group.id)) }
+        for group in groups { stores.retainLog(of: group.id) }
         snapshotReceiver.tick()
         for repair in repairs { repair.tick() }
         if now >= node.reconcileAt {

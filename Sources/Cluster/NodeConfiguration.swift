@@ -44,6 +44,8 @@ public struct NodeConfiguration: Sendable {
     public var urlCAFile: String?
     /// The URL at which external Nexus handlers reach the cluster with their results. Nil: that of this node.
     public var advertisedURL: String?
+    /// Where the cluster keeps its log and images, so that it survives the loss of all nodes. Give all nodes the same value.
+    public var archive: ArchiveConfiguration?
     /// Metrics that the program counts by itself; they appear beside those of the node.
     public var metrics = MetricsRegistry()
     /// Set for `raftoral dev`. Such a node takes no connection before `Node.beginDevelopment`.

@@ -21,6 +21,7 @@ package final class NodeContext {
     package var random: SeededRandom
     package internal(set) var phase = Phase.running
     package internal(set) var history = NodeHistory()
+    package let archive: ArchiveState
     /// The memory of the process; 0 when it is not known.
     package var residentByteCount: () -> UInt64 = { 0 }
     let metrics = NodeMetrics()
@@ -45,6 +46,7 @@ package final class NodeContext {
         // `RunningNode` does not start with a wrong pattern.
         allowedURLs = (try? AllowedURLs(configuration.allowedURLs)) ?? AllowedURLs()
         clock = environment.clock
+        archive = ArchiveState(clock: clock)
         log = RateLimitedLogger(logger, clock: clock, limits: limits.telemetry)
         random = SeededRandom(seed: environment.randomSeed)
     }

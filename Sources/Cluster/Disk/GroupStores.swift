@@ -8,6 +8,7 @@ final class GroupStores {
     let schema: StateSchema
     /// The index after which other nodes still need the group's log; nil when none does.
     var neededIndex: (GroupID) -> LogIndex? = { _ in nil }
+    weak var archive: ArchiveSource?
     private let stores: FlatMap<GroupID, GroupStore>
     private let groups: [RaftGroup]
     private let durableLog: DurableLog
@@ -98,14 +99,20 @@ final class GroupStores {
         }
     }
 
+    /// Keeps the entries on disk that other nodes or the archive still need.
+    func retainLog(of group: GroupID) {
+        durableLog.retain(group, after: [neededIndex(group), archive?.neededIndex(of: group)].compactMap { $0 }.min())
+    }
+
     private func compactLog(of group: RaftGroup, upTo index: LogIndex) {
         let isHoldingLogUp = holdsLogUp(group)
         let needed = neededIndex(group.id)
-        durableLog.retain(group.id, after: needed)
+        retainLog(of: group.id)
+        let sealed = durableLog.lastSealedEntry(of: group.id)
         let end = group.didStore(
             upTo: index, keepsEntries: !isHoldingLogUp && !disk.isFull && !disk.reserve.isNear,
             held: isHoldingLogUp ? nil : needed,
-            sealed: needed == nil ? nil : durableLog.lastSealedEntry(of: group.id))
+            sealed: needed == nil ? archive?.neededIndex(of: group.id).map { max($0, sealed) } : sealed)
         if let end { durableLog.compact(group.id, upTo: end) }
     }
 

@@ -1,8 +1,8 @@
 import RaftoralRaft
 
 /// Over index, term, kind and data, continued from entry to entry: tells states apart, and withstands no adversary.
-enum AppliedDigest {
-    static func extend(_ digest: UInt64, with entry: Entry) -> UInt64 {
+package enum AppliedDigest {
+    package static func extend(_ digest: UInt64, with entry: Entry) -> UInt64 {
         var hash = digest ^ 0xCBF2_9CE4_8422_2325
         func mix(_ word: UInt64) {
             hash = (hash ^ word) &* 0x9E37_79B9_7F4A_7C15

@@ -6,14 +6,14 @@ import RaftoralBase
 ///
 /// All integers are little-endian. The time is at a fixed place so that a leader stamps a forwarded proposal without
 /// encoding it again. Entries that Raft itself appends have no data and no envelope.
-struct ProposalEnvelope {
+package struct ProposalEnvelope {
     static let version: UInt8 = 1
     static let byteCount = 33
     private static let timeOffset = 1
 
-    var timeMilliseconds: Int64
-    var origin: ProposalID
-    var payload: ArraySlice<UInt8>
+    package var timeMilliseconds: Int64
+    package var origin: ProposalID
+    package var payload: ArraySlice<UInt8>
 
     static func encode(payload: [UInt8], origin: ProposalID) -> [UInt8] {
         var writer = ByteWriter(capacity: byteCount + payload.count)
@@ -34,14 +34,14 @@ struct ProposalEnvelope {
     }
 
     /// The time in an encoded envelope; nil of anything else.
-    static func milliseconds(of data: [UInt8]) -> Int64? {
+    package static func milliseconds(of data: [UInt8]) -> Int64? {
         guard data.count >= byteCount, data[0] == version else { return nil }
         return data.withUnsafeBytes {
             Int64(littleEndian: $0.loadUnaligned(fromByteOffset: timeOffset, as: Int64.self))
         }
     }
 
-    init(decoding data: [UInt8]) throws(MalformedBytes) {
+    package init(decoding data: [UInt8]) throws(MalformedBytes) {
         var reader = ByteReader(data)
         let version = try reader.byte()
         guard version == Self.version else {

@@ -57,6 +57,8 @@ final class RaftGroup {
     private var lookedAheadIndex: LogIndex = 0
     /// The end of the log that this life began with.
     let recoveredEnd: LogIndex
+    /// The entries before the log that this life began with, until the archive has them.
+    var entriesBeforeLog: [Entry]
     /// What the core has been told to take, until the log says that it restarts after it.
     private(set) var incoming: IncomingState?
     /// Of the state store. The machine gets no entry until an image has replaced its state.
@@ -105,6 +107,7 @@ final class RaftGroup {
         self.limits = limits
         self.machine = machine
         log = MemoryStorage()
+        entriesBeforeLog = recovered.storedEntries
         configuration = recovered.head?.metadata.confState ?? ConfState()
         appliedIndex = recovered.head?.metadata.index ?? 0
         appliedTerm = recovered.head?.metadata.term ?? 0

@@ -9,6 +9,7 @@ final class Mailbox {
     private let peers: PeerTable
     private let disk: DiskMonitor
     private let time: ClusterTime
+    weak var archive: ArchiveSource?
     /// What the next turn steps.
     var inbox = DoubleBuffer<(group: GroupID, message: Message)>()
 
@@ -29,13 +30,15 @@ final class Mailbox {
         peers.links.send(
             message, group: group, to: message.to, at: address, disk: condition,
             clockMilliseconds: time.advertisedMilliseconds(with: message, of: group),
-            diskProblem: condition == .healthy ? "" : disk.advertisedProblem(condition, node.clock.now))
+            diskProblem: condition == .healthy ? "" : disk.advertisedProblem(condition, node.clock.now),
+            archive: archive?.progress(with: message, of: group))
         return true
     }
 
     func record(_ envelope: RaftEnvelope) {
         disk.record(envelope.disk, envelope.diskProblem, of: envelope.fromNodeID)
         time.recordTime(envelope.clockMilliseconds, of: envelope.fromNodeID)
+        if let progress = envelope.archive { archive?.record(progress, of: envelope.fromNodeID) }
     }
 
     /// Nil, or why the message is refused.

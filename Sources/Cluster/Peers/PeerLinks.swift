@@ -36,11 +36,11 @@ package final class PeerLinks {
     /// `disk`: what the peer learns of this node's disk. `clockMilliseconds`: of the time; 0: nothing.
     package func send(
         _ message: Message, group: GroupID, to peer: NodeID, at address: HostPort, disk: DiskCondition = .healthy,
-        clockMilliseconds: Int64 = 0, diskProblem: String = ""
+        clockMilliseconds: Int64 = 0, diskProblem: String = "", archive: ArchiveProgress? = nil
     ) {
         let link = link(to: peer, at: address)
         link.lastSent = environment.clock.now
-        link.send(message, group: group, disk: disk, clockMilliseconds: clockMilliseconds, diskProblem)
+        link.send(message, group: group, disk: disk, clockMilliseconds: clockMilliseconds, diskProblem, archive)
     }
 
     /// Opens the stream to a peer when there is none, so that it learns this node's address.
@@ -138,7 +138,8 @@ final class PeerLink {
     }
 
     func send(
-        _ message: Message, group: GroupID, disk: DiskCondition, clockMilliseconds: Int64, _ diskProblem: String
+        _ message: Message, group: GroupID, disk: DiskCondition, clockMilliseconds: Int64, _ diskProblem: String,
+        _ archive: ArchiveProgress?
     ) {
         let stream = openStream()
         if message.kind == .snapshot {
@@ -149,12 +150,12 @@ final class PeerLink {
         // Raft repeats what matters; a queue without a bound would only make everything late.
         guard !stream.isEnded, stream.queuedByteCount < limits.peerQueueByteCountMax else { return onDropped() }
         let peerMessage = PeerMessage(group: group, message: message)
-        let isPlain = disk == .healthy && clockMilliseconds == 0
+        let isPlain = disk == .healthy && clockMilliseconds == 0 && archive == nil
         let bytes = isPlain ? RaftEnvelope.encoded(carrying: peerMessage, to: peer) : nil
         isCongested = !stream.send(
             bytes
                 ?? RaftEnvelope(
-                    peerMessage, to: peer, disk: disk, clockMilliseconds: clockMilliseconds, diskProblem
+                    peerMessage, to: peer, disk: disk, clockMilliseconds: clockMilliseconds, diskProblem, archive
                 ).encoded())
     }
 
@@ -235,11 +236,11 @@ final class PeerLink {
 extension RaftEnvelope {
     fileprivate init(
         _ message: PeerMessage, to peer: NodeID, disk: DiskCondition = .healthy, clockMilliseconds: Int64 = 0,
-        _ diskProblem: String = ""
+        _ diskProblem: String = "", _ archive: ArchiveProgress? = nil
     ) {
         self.init(
             raftMessage: message.encoded(), fromNodeID: message.message.from, toNodeID: peer, disk: disk.rawValue,
-            clockMilliseconds: clockMilliseconds, diskProblem: diskProblem)
+            clockMilliseconds: clockMilliseconds, diskProblem: diskProblem, archive: archive)
     }
 }
 

@@ -19,17 +19,17 @@ struct ImageProgress {
 }
 
 /// Logs how far long work on a group's state has come, every few seconds.
-final class ProgressReport {
+package final class ProgressReport {
     private let what: StaticString
     private let group: GroupID
     private let node: NodeContext
     private var reportedAt: Nanoseconds
 
-    init(_ what: StaticString, of group: GroupID, _ node: NodeContext) {
+    package init(_ what: StaticString, of group: GroupID, _ node: NodeContext) {
         (self.what, self.group, self.node, reportedAt) = (what, group, node, node.clock.now)
     }
 
-    func update(_ doneByteCount: UInt64, of byteCount: UInt64) {
+    package func update(_ doneByteCount: UInt64, of byteCount: UInt64) {
         guard node.clock.now >= reportedAt + .seconds(5) else { return }
         reportedAt = node.clock.now
         let percent = Int(100 * Double(doneByteCount) / Double(max(1, byteCount)))

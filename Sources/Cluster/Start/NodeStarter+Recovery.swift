@@ -8,6 +8,8 @@ struct GroupRecovery {
     var head: StateHead?
     var hardState = HardState()
     var entries: [Entry] = []
+    /// The entries of the log that the state store has already. The archive may still lack them.
+    var storedEntries: [Entry] = []
 }
 
 // What the state store and the log hold of each group.
@@ -82,6 +84,9 @@ extension NodeStarter {
         let isInLog = found.start == LogPoint(index: metadata.index, term: metadata.term) || atSnapshot == metadata.term
         if isInLog {
             recovery.entries = Array(found.entries.drop { $0.index <= metadata.index })
+            if configuration.archive != nil, group != .membership {
+                recovery.storedEntries = found.entries.dropLast(recovery.entries.count)
+            }
         } else {
             // A snapshot from another node was saved, and the log did not get to say that it restarts after it.
             try await log.restart(group, after: metadata, recovery.hardState)

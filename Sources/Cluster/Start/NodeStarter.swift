@@ -158,7 +158,7 @@ final class NodeStarter {
         do {
             let (log, recovered) = try DurableLog.open(
                 directory: dataDirectory.logPath, disk: environment.disk, work: environment.work,
-                limits: configuration.limits.log)
+                limits: configuration.limits.log, retaining: configuration.archive == nil ? nil : .firstWorkflows)
             openedLog = log
             return OpenedStorage(log: log, recovered: recovered)
         } catch {

@@ -1965,7 +1965,7 @@ const ProtobufCMessageDescriptor raftoral__type_report__descriptor =
   (ProtobufCMessageInit) raftoral__type_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__cluster_report__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raftoral__cluster_report__field_descriptors[9] =
 {
   {
     "health",
@@ -2063,9 +2063,22 @@ static const ProtobufCFieldDescriptor raftoral__cluster_report__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "archive_milliseconds",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterReport, archive_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__cluster_report__field_indices_by_name[] = {
   6,   /* field[6] = answering_node_id */
+  8,   /* field[8] = archive_milliseconds */
   7,   /* field[7] = backup_milliseconds */
   5,   /* field[5] = cluster_id */
   4,   /* field[4] = events */
@@ -2077,7 +2090,7 @@ static const unsigned raftoral__cluster_report__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__cluster_report__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__cluster_report__descriptor =
 {
@@ -2087,7 +2100,7 @@ const ProtobufCMessageDescriptor raftoral__cluster_report__descriptor =
   "Raftoral__ClusterReport",
   "raftoral",
   sizeof(Raftoral__ClusterReport),
-  8,
+  9,
   raftoral__cluster_report__field_descriptors,
   raftoral__cluster_report__field_indices_by_name,
   1,  raftoral__cluster_report__number_ranges,
@@ -2236,7 +2249,7 @@ const ProtobufCMessageDescriptor raftoral__node_report__descriptor =
   (ProtobufCMessageInit) raftoral__node_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[10] =
 {
   {
     "started_milliseconds",
@@ -2322,8 +2335,47 @@ static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[7]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "archive_location",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NodeFacts, archive_location),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "archive_milliseconds",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NodeFacts, archive_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "archive_problems",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__NodeFacts, n_archive_problems),
+    offsetof(Raftoral__NodeFacts, archive_problems),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__node_facts__field_indices_by_name[] = {
+  7,   /* field[7] = archive_location */
+  8,   /* field[8] = archive_milliseconds */
+  9,   /* field[9] = archive_problems */
   6,   /* field[6] = backup_milliseconds */
   2,   /* field[2] = cache_bytes */
   3,   /* field[3] = cache_bytes_max */
@@ -2335,7 +2387,7 @@ static const unsigned raftoral__node_facts__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__node_facts__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__node_facts__descriptor =
 {
@@ -2345,7 +2397,7 @@ const ProtobufCMessageDescriptor raftoral__node_facts__descriptor =
   "Raftoral__NodeFacts",
   "raftoral",
   sizeof(Raftoral__NodeFacts),
-  7,
+  10,
   raftoral__node_facts__field_descriptors,
   raftoral__node_facts__field_indices_by_name,
   1,  raftoral__node_facts__number_ranges,

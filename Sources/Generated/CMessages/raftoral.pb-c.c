@@ -637,6 +637,51 @@ void   raftoral__raft_message__free_unpacked
   assert(message->base.descriptor == &raftoral__raft_message__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__archive_progress__init
+                     (Raftoral__ArchiveProgress         *message)
+{
+  static const Raftoral__ArchiveProgress init_value = RAFTORAL__ARCHIVE_PROGRESS__INIT;
+  *message = init_value;
+}
+size_t raftoral__archive_progress__get_packed_size
+                     (const Raftoral__ArchiveProgress *message)
+{
+  assert(message->base.descriptor == &raftoral__archive_progress__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__archive_progress__pack
+                     (const Raftoral__ArchiveProgress *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__archive_progress__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__archive_progress__pack_to_buffer
+                     (const Raftoral__ArchiveProgress *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__archive_progress__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ArchiveProgress *
+       raftoral__archive_progress__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ArchiveProgress *)
+     protobuf_c_message_unpack (&raftoral__archive_progress__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__archive_progress__free_unpacked
+                     (Raftoral__ArchiveProgress *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__archive_progress__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__message_response__init
                      (Raftoral__MessageResponse         *message)
 {
@@ -3271,6 +3316,96 @@ void   raftoral__delete_response__free_unpacked
   assert(message->base.descriptor == &raftoral__delete_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__stop_cluster_request__init
+                     (Raftoral__StopClusterRequest         *message)
+{
+  static const Raftoral__StopClusterRequest init_value = RAFTORAL__STOP_CLUSTER_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__stop_cluster_request__get_packed_size
+                     (const Raftoral__StopClusterRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__stop_cluster_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__stop_cluster_request__pack
+                     (const Raftoral__StopClusterRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__stop_cluster_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__stop_cluster_request__pack_to_buffer
+                     (const Raftoral__StopClusterRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__stop_cluster_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StopClusterRequest *
+       raftoral__stop_cluster_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StopClusterRequest *)
+     protobuf_c_message_unpack (&raftoral__stop_cluster_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__stop_cluster_request__free_unpacked
+                     (Raftoral__StopClusterRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__stop_cluster_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__stop_cluster_response__init
+                     (Raftoral__StopClusterResponse         *message)
+{
+  static const Raftoral__StopClusterResponse init_value = RAFTORAL__STOP_CLUSTER_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__stop_cluster_response__get_packed_size
+                     (const Raftoral__StopClusterResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__stop_cluster_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__stop_cluster_response__pack
+                     (const Raftoral__StopClusterResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__stop_cluster_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__stop_cluster_response__pack_to_buffer
+                     (const Raftoral__StopClusterResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__stop_cluster_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StopClusterResponse *
+       raftoral__stop_cluster_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StopClusterResponse *)
+     protobuf_c_message_unpack (&raftoral__stop_cluster_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__stop_cluster_response__free_unpacked
+                     (Raftoral__StopClusterResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__stop_cluster_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__begin_verify_request__init
                      (Raftoral__BeginVerifyRequest         *message)
 {
@@ -5279,7 +5414,7 @@ const ProtobufCMessageDescriptor raftoral__read_image_response__descriptor =
   (ProtobufCMessageInit) raftoral__read_image_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__raft_message__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raftoral__raft_message__field_descriptors[11] =
 {
   {
     "raft_message",
@@ -5401,8 +5536,21 @@ static const ProtobufCFieldDescriptor raftoral__raft_message__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "archive",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RaftMessage, archive),
+    &raftoral__archive_progress__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__raft_message__field_indices_by_name[] = {
+  10,   /* field[10] = archive */
   8,   /* field[8] = clock_milliseconds */
   4,   /* field[4] = cluster_id */
   1,   /* field[1] = command */
@@ -5418,7 +5566,7 @@ static const ProtobufCIntRange raftoral__raft_message__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 12, 9 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__raft_message__descriptor =
 {
@@ -5428,11 +5576,88 @@ const ProtobufCMessageDescriptor raftoral__raft_message__descriptor =
   "Raftoral__RaftMessage",
   "raftoral",
   sizeof(Raftoral__RaftMessage),
-  10,
+  11,
   raftoral__raft_message__field_descriptors,
   raftoral__raft_message__field_indices_by_name,
   2,  raftoral__raft_message__number_ranges,
   (ProtobufCMessageInit) raftoral__raft_message__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descriptors[4] =
+{
+  {
+    "location_checksum",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ArchiveProgress, location_checksum),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "archived_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ArchiveProgress, archived_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "age_milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ArchiveProgress, age_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_index",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ArchiveProgress, first_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__archive_progress__field_indices_by_name[] = {
+  2,   /* field[2] = age_milliseconds */
+  1,   /* field[1] = archived_index */
+  3,   /* field[3] = first_index */
+  0,   /* field[0] = location_checksum */
+};
+static const ProtobufCIntRange raftoral__archive_progress__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ArchiveProgress",
+  "ArchiveProgress",
+  "Raftoral__ArchiveProgress",
+  "raftoral",
+  sizeof(Raftoral__ArchiveProgress),
+  4,
+  raftoral__archive_progress__field_descriptors,
+  raftoral__archive_progress__field_indices_by_name,
+  1,  raftoral__archive_progress__number_ranges,
+  (ProtobufCMessageInit) raftoral__archive_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__message_response__field_descriptors[2] =
@@ -10541,6 +10766,95 @@ const ProtobufCMessageDescriptor raftoral__delete_response__descriptor =
   (ProtobufCMessageInit) raftoral__delete_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__stop_cluster_request__field_descriptors[1] =
+{
+  {
+    "cluster_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StopClusterRequest, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__stop_cluster_request__field_indices_by_name[] = {
+  0,   /* field[0] = cluster_id */
+};
+static const ProtobufCIntRange raftoral__stop_cluster_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StopClusterRequest",
+  "StopClusterRequest",
+  "Raftoral__StopClusterRequest",
+  "raftoral",
+  sizeof(Raftoral__StopClusterRequest),
+  1,
+  raftoral__stop_cluster_request__field_descriptors,
+  raftoral__stop_cluster_request__field_indices_by_name,
+  1,  raftoral__stop_cluster_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__stop_cluster_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__stop_cluster_response__field_descriptors[2] =
+{
+  {
+    "index",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StopClusterResponse, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cluster_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StopClusterResponse, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__stop_cluster_response__field_indices_by_name[] = {
+  1,   /* field[1] = cluster_id */
+  0,   /* field[0] = index */
+};
+static const ProtobufCIntRange raftoral__stop_cluster_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StopClusterResponse",
+  "StopClusterResponse",
+  "Raftoral__StopClusterResponse",
+  "raftoral",
+  sizeof(Raftoral__StopClusterResponse),
+  2,
+  raftoral__stop_cluster_response__field_descriptors,
+  raftoral__stop_cluster_response__field_indices_by_name,
+  1,  raftoral__stop_cluster_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__stop_cluster_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__begin_verify_request__field_descriptors[1] =
 {
   {
@@ -12659,7 +12973,7 @@ void raftoral__variable_service__init (Raftoral__VariableService_Service *servic
                                      &raftoral__variable_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[11] =
+static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descriptors[12] =
 {
   { "Join", &raftoral__join_request__descriptor, &raftoral__join_response__descriptor },
   { "Status", &raftoral__cluster_status_request__descriptor, &raftoral__cluster_status_response__descriptor },
@@ -12672,6 +12986,7 @@ static const ProtobufCMethodDescriptor raftoral__cluster_service__method_descrip
   { "Upgrade", &raftoral__upgrade_request__descriptor, &raftoral__upgrade_response__descriptor },
   { "BeginVerify", &raftoral__begin_verify_request__descriptor, &raftoral__begin_verify_response__descriptor },
   { "GetChecksums", &raftoral__get_checksums_request__descriptor, &raftoral__get_checksums_response__descriptor },
+  { "StopCluster", &raftoral__stop_cluster_request__descriptor, &raftoral__stop_cluster_response__descriptor },
 };
 const unsigned raftoral__cluster_service__method_indices_by_name[] = {
   4,        /* BeginBackup */
@@ -12683,6 +12998,7 @@ const unsigned raftoral__cluster_service__method_indices_by_name[] = {
   6,        /* ReadBackup */
   2,        /* Remove */
   1,        /* Status */
+  11,        /* StopCluster */
   3,        /* TransferLeader */
   8         /* Upgrade */
 };
@@ -12693,7 +13009,7 @@ const ProtobufCServiceDescriptor raftoral__cluster_service__descriptor =
   "ClusterService",
   "Raftoral__ClusterService",
   "raftoral",
-  11,
+  12,
   raftoral__cluster_service__method_descriptors,
   raftoral__cluster_service__method_indices_by_name
 };
@@ -12784,6 +13100,14 @@ void raftoral__cluster_service__get_checksums(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__cluster_service__descriptor);
   service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
+                                             const Raftoral__StopClusterRequest *input,
+                                             Raftoral__StopClusterResponse_Closure closure,
+                                             void *closure_data)
+{
+  assert(service->descriptor == &raftoral__cluster_service__descriptor);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
                                       Raftoral__ClusterService_ServiceDestroy destroy)

@@ -42,6 +42,7 @@ extension Method {
         Method("/raftoral.ClusterService/Upgrade", role: .admin),
         Method("/raftoral.ClusterService/BeginVerify", role: .admin, level: 8),
         Method("/raftoral.ClusterService/GetChecksums", role: .admin),
+        Method("/raftoral.ClusterService/StopCluster", role: .admin, level: 8),
         Method("/raftoral.DiagnosisService/GetOverview", role: .reader, namespace: .any, size: .largeAnswer),
         Method("/raftoral.DiagnosisService/GetWaits", role: .reader, namespace: .existing, size: .largeAnswer),
         Method("/raftoral.DiagnosisService/ListQueues", role: .reader, namespace: .existing, size: .largeAnswer),

@@ -551,8 +551,10 @@ public struct ClusterReport: WireMessage {
     public var answeringNodeID: NodeID
     /// The newest backup that a node has made since it started; 0: none.
     public var backupMilliseconds: Int64
+    /// The archive has everything until this time; 0: there is none, or it is not known.
+    public var archiveMilliseconds: Int64
 
-    public init(health: Health = .unspecified, verdict: String = "", notes: [String] = [], nodes: [NodeReport] = [], events: [ClusterEvent] = [], clusterID: String = "", answeringNodeID: NodeID = 0, backupMilliseconds: Int64 = 0) {
+    public init(health: Health = .unspecified, verdict: String = "", notes: [String] = [], nodes: [NodeReport] = [], events: [ClusterEvent] = [], clusterID: String = "", answeringNodeID: NodeID = 0, backupMilliseconds: Int64 = 0, archiveMilliseconds: Int64 = 0) {
         self.health = health
         self.verdict = verdict
         self.notes = notes
@@ -561,6 +563,7 @@ public struct ClusterReport: WireMessage {
         self.clusterID = clusterID
         self.answeringNodeID = answeringNodeID
         self.backupMilliseconds = backupMilliseconds
+        self.archiveMilliseconds = archiveMilliseconds
     }
 }
 
@@ -586,10 +589,12 @@ extension ClusterReport: ProtobufMessage {
             events: try FieldReader.list(raw.pointee.n_events, raw.pointee.events) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ClusterReport.events") },
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.ClusterReport.cluster_id"),
             answeringNodeID: try FieldReader.identifier(raw.pointee.answering_node_id, "raftoral.ClusterReport.answering_node_id"),
-            backupMilliseconds: raw.pointee.backup_milliseconds)
+            backupMilliseconds: raw.pointee.backup_milliseconds,
+            archiveMilliseconds: raw.pointee.archive_milliseconds)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.archiveMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.archiveMilliseconds)) }
         if self.backupMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.backupMilliseconds)) }
         if self.answeringNodeID.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.answeringNodeID.rawValue)) }
         if !self.clusterID.isEmpty { writer.text(6, self.clusterID) }
@@ -676,8 +681,11 @@ public struct NodeFacts: WireMessage {
     public var diskFreeBytes: UInt64
     public var certificateExpiryMilliseconds: Int64
     public var backupMilliseconds: Int64
+    public var archiveLocation: String
+    public var archiveMilliseconds: Int64
+    public var archiveProblems: [String]
 
-    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0) {
+    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, archiveProblems: [String] = []) {
         self.startedMilliseconds = startedMilliseconds
         self.memoryBytes = memoryBytes
         self.cacheBytes = cacheBytes
@@ -685,6 +693,9 @@ public struct NodeFacts: WireMessage {
         self.diskFreeBytes = diskFreeBytes
         self.certificateExpiryMilliseconds = certificateExpiryMilliseconds
         self.backupMilliseconds = backupMilliseconds
+        self.archiveLocation = archiveLocation
+        self.archiveMilliseconds = archiveMilliseconds
+        self.archiveProblems = archiveProblems
     }
 }
 
@@ -709,10 +720,16 @@ extension NodeFacts: ProtobufMessage {
             cacheBytesMax: raw.pointee.cache_bytes_max,
             diskFreeBytes: raw.pointee.disk_free_bytes,
             certificateExpiryMilliseconds: raw.pointee.certificate_expiry_milliseconds,
-            backupMilliseconds: raw.pointee.backup_milliseconds)
+            backupMilliseconds: raw.pointee.backup_milliseconds,
+            archiveLocation: try FieldReader.text(raw.pointee.archive_location, "raftoral.NodeFacts.archive_location"),
+            archiveMilliseconds: raw.pointee.archive_milliseconds,
+            archiveProblems: try FieldReader.list(raw.pointee.n_archive_problems, raw.pointee.archive_problems) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.archive_problems") })
     }
 
     public func write(to writer: inout FieldWriter) {
+        for element in self.archiveProblems.reversed() { writer.text(10, element) }
+        if self.archiveMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.archiveMilliseconds)) }
+        if !self.archiveLocation.isEmpty { writer.text(8, self.archiveLocation) }
         if self.backupMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.backupMilliseconds)) }
         if self.certificateExpiryMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.certificateExpiryMilliseconds)) }
         if self.diskFreeBytes != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.diskFreeBytes)) }

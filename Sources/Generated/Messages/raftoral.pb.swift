@@ -631,8 +631,10 @@ public struct RaftEnvelope: WireMessage {
     public var clockMilliseconds: Int64
     /// In words, with node and directory, when disk is not 0.
     public var diskProblem: String
+    /// With heartbeats of group 1 and their answers, if the sender has an archive.
+    public var archive: ArchiveProgress?
 
-    public init(raftMessage: [UInt8] = [], command: Command? = nil, groupID: GroupID = 0, origin: ProposalID? = nil, clusterID: String = "", fromNodeID: NodeID = 0, toNodeID: NodeID = 0, disk: UInt32 = 0, clockMilliseconds: Int64 = 0, diskProblem: String = "") {
+    public init(raftMessage: [UInt8] = [], command: Command? = nil, groupID: GroupID = 0, origin: ProposalID? = nil, clusterID: String = "", fromNodeID: NodeID = 0, toNodeID: NodeID = 0, disk: UInt32 = 0, clockMilliseconds: Int64 = 0, diskProblem: String = "", archive: ArchiveProgress? = nil) {
         self.raftMessage = raftMessage
         self.command = command
         self.groupID = groupID
@@ -643,6 +645,7 @@ public struct RaftEnvelope: WireMessage {
         self.disk = disk
         self.clockMilliseconds = clockMilliseconds
         self.diskProblem = diskProblem
+        self.archive = archive
     }
 }
 
@@ -670,10 +673,12 @@ extension RaftEnvelope: ProtobufMessage {
             toNodeID: try FieldReader.identifier(raw.pointee.to_node_id, "raftoral.RaftMessage.to_node_id"),
             disk: raw.pointee.disk,
             clockMilliseconds: raw.pointee.clock_milliseconds,
-            diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.RaftMessage.disk_problem"))
+            diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.RaftMessage.disk_problem"),
+            archive: try FieldReader.message(raw.pointee.archive))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.archive { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
         if !self.diskProblem.isEmpty { writer.text(12, self.diskProblem) }
         if self.clockMilliseconds != 0 { writer.varint(9, UInt64(bitPattern: (self.clockMilliseconds << 1) ^ (self.clockMilliseconds >> 63))) }
         if self.disk != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.disk)) }
@@ -684,6 +689,54 @@ extension RaftEnvelope: ProtobufMessage {
         if self.groupID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         if let value = self.command { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.raftMessage.isEmpty { writer.bytes(1, self.raftMessage) }
+    }
+}
+
+/// What a node knows of the archive.
+public struct ArchiveProgress: WireMessage {
+    /// CRC-32C of --archive; a node with another location ignores the message.
+    public var locationChecksum: UInt32
+    /// The archive has reached this entry.
+    public var archivedIndex: LogIndex
+    /// The time since that entry.
+    public var ageMilliseconds: UInt64
+    /// The sender has the log from this entry on.
+    public var firstIndex: LogIndex
+
+    public init(locationChecksum: UInt32 = 0, archivedIndex: LogIndex = 0, ageMilliseconds: UInt64 = 0, firstIndex: LogIndex = 0) {
+        self.locationChecksum = locationChecksum
+        self.archivedIndex = archivedIndex
+        self.ageMilliseconds = ageMilliseconds
+        self.firstIndex = firstIndex
+    }
+}
+
+extension ArchiveProgress: ProtobufMessage {
+    public typealias Raw = Raftoral__ArchiveProgress
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__archive_progress__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ArchiveProgress" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__archive_progress__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            locationChecksum: raw.pointee.location_checksum,
+            archivedIndex: try FieldReader.identifier(raw.pointee.archived_index, "raftoral.ArchiveProgress.archived_index"),
+            ageMilliseconds: raw.pointee.age_milliseconds,
+            firstIndex: try FieldReader.identifier(raw.pointee.first_index, "raftoral.ArchiveProgress.first_index"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.firstIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.firstIndex.rawValue)) }
+        if self.ageMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.ageMilliseconds)) }
+        if self.archivedIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.archivedIndex.rawValue)) }
+        if self.locationChecksum != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.locationChecksum)) }
     }
 }
 
@@ -3326,6 +3379,76 @@ extension DeleteResponse: ProtobufMessage {
     }
 }
 
+/// Names the cluster that is to stop.
+public struct StopClusterRequest: WireMessage {
+    /// Any other cluster refuses the call.
+    public var clusterID: String
+
+    public init(clusterID: String = "") {
+        self.clusterID = clusterID
+    }
+}
+
+extension StopClusterRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__StopClusterRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__stop_cluster_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StopClusterRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__stop_cluster_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterRequest.cluster_id"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
+    }
+}
+
+/// The stop entry is committed.
+public struct StopClusterResponse: WireMessage {
+    /// Of the stop entry in group 1; no later entry changes a workflow.
+    public var index: LogIndex
+    public var clusterID: String
+
+    public init(index: LogIndex = 0, clusterID: String = "") {
+        self.index = index
+        self.clusterID = clusterID
+    }
+}
+
+extension StopClusterResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__StopClusterResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__stop_cluster_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StopClusterResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__stop_cluster_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            index: try FieldReader.identifier(raw.pointee.index, "raftoral.StopClusterResponse.index"),
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterResponse.cluster_id"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
+        if self.index.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.index.rawValue)) }
+    }
+}
+
 /// Names a part of the state.
 public struct BeginVerifyRequest: WireMessage {
     /// The first runs that began after this entry; with 0, also the state beside the runs.
@@ -4570,6 +4693,7 @@ public enum ClusterServicePath {
     public static let upgrade = "/raftoral.ClusterService/Upgrade"
     public static let beginVerify = "/raftoral.ClusterService/BeginVerify"
     public static let getChecksums = "/raftoral.ClusterService/GetChecksums"
+    public static let stopCluster = "/raftoral.ClusterService/StopCluster"
 }
 
 extension JoinRequest: MethodRequest {
@@ -4625,4 +4749,9 @@ extension BeginVerifyRequest: MethodRequest {
 extension GetChecksumsRequest: MethodRequest {
     package typealias Answer = GetChecksumsResponse
     package static var methodPath: String { ClusterServicePath.getChecksums }
+}
+
+extension StopClusterRequest: MethodRequest {
+    package typealias Answer = StopClusterResponse
+    package static var methodPath: String { ClusterServicePath.stopCluster }
 }

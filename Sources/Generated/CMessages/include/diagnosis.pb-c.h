@@ -383,10 +383,14 @@ struct  Raftoral__ClusterReport
    * the newest backup that a node has made since it started; 0: none
    */
   int64_t backup_milliseconds;
+  /*
+   * the archive has everything until this time; 0: there is none, or it is not known
+   */
+  int64_t archive_milliseconds;
 };
 #define RAFTORAL__CLUSTER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__cluster_report__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0 }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__NodeReport
@@ -429,10 +433,14 @@ struct  Raftoral__NodeFacts
   uint64_t disk_free_bytes;
   int64_t certificate_expiry_milliseconds;
   int64_t backup_milliseconds;
+  char *archive_location;
+  int64_t archive_milliseconds;
+  size_t n_archive_problems;
+  char **archive_problems;
 };
 #define RAFTORAL__NODE_FACTS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__node_facts__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL }
 
 
 struct  Raftoral__ClusterEvent

@@ -29,6 +29,7 @@ typedef struct Raftoral__OfferImageRequest Raftoral__OfferImageRequest;
 typedef struct Raftoral__OfferImageResponse Raftoral__OfferImageResponse;
 typedef struct Raftoral__ReadImageResponse Raftoral__ReadImageResponse;
 typedef struct Raftoral__RaftMessage Raftoral__RaftMessage;
+typedef struct Raftoral__ArchiveProgress Raftoral__ArchiveProgress;
 typedef struct Raftoral__MessageResponse Raftoral__MessageResponse;
 typedef struct Raftoral__CommandOrigin Raftoral__CommandOrigin;
 typedef struct Raftoral__DiscoveryRequest Raftoral__DiscoveryRequest;
@@ -91,6 +92,8 @@ typedef struct Raftoral__CompareAndSwapRequest Raftoral__CompareAndSwapRequest;
 typedef struct Raftoral__CompareAndSwapResponse Raftoral__CompareAndSwapResponse;
 typedef struct Raftoral__DeleteRequest Raftoral__DeleteRequest;
 typedef struct Raftoral__DeleteResponse Raftoral__DeleteResponse;
+typedef struct Raftoral__StopClusterRequest Raftoral__StopClusterRequest;
+typedef struct Raftoral__StopClusterResponse Raftoral__StopClusterResponse;
 typedef struct Raftoral__BeginVerifyRequest Raftoral__BeginVerifyRequest;
 typedef struct Raftoral__BeginVerifyResponse Raftoral__BeginVerifyResponse;
 typedef struct Raftoral__GetChecksumsRequest Raftoral__GetChecksumsRequest;
@@ -476,10 +479,42 @@ struct  Raftoral__RaftMessage
    * in words, with node and directory, when disk is not 0
    */
   char *disk_problem;
+  /*
+   * with heartbeats of group 1 and their answers, if the sender has an archive
+   */
+  Raftoral__ArchiveProgress *archive;
 };
 #define RAFTORAL__RAFT_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__raft_message__descriptor) \
-    , {0,NULL}, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , {0,NULL}, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * What a node knows of the archive.
+ */
+struct  Raftoral__ArchiveProgress
+{
+  ProtobufCMessage base;
+  /*
+   * CRC-32C of --archive; a node with another location ignores the message
+   */
+  uint32_t location_checksum;
+  /*
+   * the archive has reached this entry
+   */
+  uint64_t archived_index;
+  /*
+   * the time since that entry
+   */
+  uint64_t age_milliseconds;
+  /*
+   * the sender has the log from this entry on
+   */
+  uint64_t first_index;
+};
+#define RAFTORAL__ARCHIVE_PROGRESS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__archive_progress__descriptor) \
+    , 0, 0, 0, 0 }
 
 
 /*
@@ -1847,6 +1882,39 @@ struct  Raftoral__DeleteResponse
 
 
 /*
+ * Names the cluster that is to stop.
+ */
+struct  Raftoral__StopClusterRequest
+{
+  ProtobufCMessage base;
+  /*
+   * any other cluster refuses the call
+   */
+  char *cluster_id;
+};
+#define RAFTORAL__STOP_CLUSTER_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__stop_cluster_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+/*
+ * The stop entry is committed.
+ */
+struct  Raftoral__StopClusterResponse
+{
+  ProtobufCMessage base;
+  /*
+   * of the stop entry in group 1; no later entry changes a workflow
+   */
+  uint64_t index;
+  char *cluster_id;
+};
+#define RAFTORAL__STOP_CLUSTER_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__stop_cluster_response__descriptor) \
+    , 0, (char *)protobuf_c_empty_string }
+
+
+/*
  * Names a part of the state.
  */
 struct  Raftoral__BeginVerifyRequest
@@ -2590,6 +2658,25 @@ Raftoral__RaftMessage *
                       const uint8_t       *data);
 void   raftoral__raft_message__free_unpacked
                      (Raftoral__RaftMessage *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ArchiveProgress methods */
+void   raftoral__archive_progress__init
+                     (Raftoral__ArchiveProgress         *message);
+size_t raftoral__archive_progress__get_packed_size
+                     (const Raftoral__ArchiveProgress   *message);
+size_t raftoral__archive_progress__pack
+                     (const Raftoral__ArchiveProgress   *message,
+                      uint8_t             *out);
+size_t raftoral__archive_progress__pack_to_buffer
+                     (const Raftoral__ArchiveProgress   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ArchiveProgress *
+       raftoral__archive_progress__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__archive_progress__free_unpacked
+                     (Raftoral__ArchiveProgress *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__MessageResponse methods */
 void   raftoral__message_response__init
@@ -3705,6 +3792,44 @@ Raftoral__DeleteResponse *
 void   raftoral__delete_response__free_unpacked
                      (Raftoral__DeleteResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__StopClusterRequest methods */
+void   raftoral__stop_cluster_request__init
+                     (Raftoral__StopClusterRequest         *message);
+size_t raftoral__stop_cluster_request__get_packed_size
+                     (const Raftoral__StopClusterRequest   *message);
+size_t raftoral__stop_cluster_request__pack
+                     (const Raftoral__StopClusterRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__stop_cluster_request__pack_to_buffer
+                     (const Raftoral__StopClusterRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StopClusterRequest *
+       raftoral__stop_cluster_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__stop_cluster_request__free_unpacked
+                     (Raftoral__StopClusterRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StopClusterResponse methods */
+void   raftoral__stop_cluster_response__init
+                     (Raftoral__StopClusterResponse         *message);
+size_t raftoral__stop_cluster_response__get_packed_size
+                     (const Raftoral__StopClusterResponse   *message);
+size_t raftoral__stop_cluster_response__pack
+                     (const Raftoral__StopClusterResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__stop_cluster_response__pack_to_buffer
+                     (const Raftoral__StopClusterResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StopClusterResponse *
+       raftoral__stop_cluster_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__stop_cluster_response__free_unpacked
+                     (Raftoral__StopClusterResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__BeginVerifyRequest methods */
 void   raftoral__begin_verify_request__init
                      (Raftoral__BeginVerifyRequest         *message);
@@ -4262,6 +4387,9 @@ typedef void (*Raftoral__ReadImageResponse_Closure)
 typedef void (*Raftoral__RaftMessage_Closure)
                  (const Raftoral__RaftMessage *message,
                   void *closure_data);
+typedef void (*Raftoral__ArchiveProgress_Closure)
+                 (const Raftoral__ArchiveProgress *message,
+                  void *closure_data);
 typedef void (*Raftoral__MessageResponse_Closure)
                  (const Raftoral__MessageResponse *message,
                   void *closure_data);
@@ -4447,6 +4575,12 @@ typedef void (*Raftoral__DeleteRequest_Closure)
                   void *closure_data);
 typedef void (*Raftoral__DeleteResponse_Closure)
                  (const Raftoral__DeleteResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__StopClusterRequest_Closure)
+                 (const Raftoral__StopClusterRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__StopClusterResponse_Closure)
+                 (const Raftoral__StopClusterResponse *message,
                   void *closure_data);
 typedef void (*Raftoral__BeginVerifyRequest_Closure)
                  (const Raftoral__BeginVerifyRequest *message,
@@ -4850,6 +4984,10 @@ struct Raftoral__ClusterService_Service
                         const Raftoral__GetChecksumsRequest *input,
                         Raftoral__GetChecksumsResponse_Closure closure,
                         void *closure_data);
+  void (*stop_cluster)(Raftoral__ClusterService_Service *service,
+                       const Raftoral__StopClusterRequest *input,
+                       Raftoral__StopClusterResponse_Closure closure,
+                       void *closure_data);
 };
 typedef void (*Raftoral__ClusterService_ServiceDestroy)(Raftoral__ClusterService_Service *);
 void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
@@ -4868,7 +5006,8 @@ void raftoral__cluster_service__init (Raftoral__ClusterService_Service *service,
       function_prefix__ ## end_backup,\
       function_prefix__ ## upgrade,\
       function_prefix__ ## begin_verify,\
-      function_prefix__ ## get_checksums  }
+      function_prefix__ ## get_checksums,\
+      function_prefix__ ## stop_cluster  }
 void raftoral__cluster_service__join(ProtobufCService *service,
                                      const Raftoral__JoinRequest *input,
                                      Raftoral__JoinResponse_Closure closure,
@@ -4913,6 +5052,10 @@ void raftoral__cluster_service__get_checksums(ProtobufCService *service,
                                               const Raftoral__GetChecksumsRequest *input,
                                               Raftoral__GetChecksumsResponse_Closure closure,
                                               void *closure_data);
+void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
+                                             const Raftoral__StopClusterRequest *input,
+                                             Raftoral__StopClusterResponse_Closure closure,
+                                             void *closure_data);
 
 /* --- descriptors --- */
 
@@ -4938,6 +5081,7 @@ extern const ProtobufCMessageDescriptor raftoral__offer_image_request__descripto
 extern const ProtobufCMessageDescriptor raftoral__offer_image_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__read_image_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__raft_message__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__message_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__command_origin__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__discovery_request__descriptor;
@@ -5000,6 +5144,8 @@ extern const ProtobufCMessageDescriptor raftoral__compare_and_swap_request__desc
 extern const ProtobufCMessageDescriptor raftoral__compare_and_swap_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__delete_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__stop_cluster_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__stop_cluster_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_verify_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__begin_verify_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_checksums_request__descriptor;

@@ -21,6 +21,7 @@ let imports: KeyValuePairs = [
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
     "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule",
+    "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd Logging DequeModule",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "Web": "Transport ProtoJSON Router Cluster Page Logging Glibc",
     "Model": "Messages",
@@ -32,18 +33,18 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
     "Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows DequeModule",
     "Node":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Cluster Workflows Features Legacy Logging Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Cluster Archive Workflows Features Legacy Logging Glibc",
     "Raftoral":
-        "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Model Runtime Engine Node Web Reactor CoreMetrics Logging FoundationEssentials Glibc Synchronization",
+        "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "Testing": "Storage Reactor Cluster Raftoral Logging",
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
     "ClientCommands":
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Engine Reactor ArgumentParser FoundationEssentials Glibc",
     "CommandLine":
-        "Storage Messages Access Runtime Cluster Node Reactor Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
+        "Storage Messages Access Runtime Cluster Archive Node Reactor ObjectStores Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Model Runtime Engine Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
     "SimulatorName": "Simulator",
     "SimulatorCommand": "Simulator ArgumentParser Foundation",
 ]
@@ -164,6 +165,7 @@ let package = Package(
         library("CProtobuf", pkgConfig: "libprotobuf-c", debian: "libprotobuf-c-dev"),
         library("COpenSSL", pkgConfig: "openssl", debian: "libssl-dev"),
         library("CZlib", pkgConfig: "zlib", debian: "zlib1g-dev"),
+        library("CZstd", pkgConfig: "libzstd", debian: "libzstd-dev"),
         // It has no file for pkg-config.
         .systemLibrary(name: "RaftoralCHTTPParser", path: "CSystemShims/CHTTPParser"),
         shims("CSystemShims/CUVShims", "CUV"),
@@ -171,6 +173,7 @@ let package = Package(
         shims("CSystemShims/CRequestCheck"),
         shims("CSystemShims/CChecksum"),
         shims("CSystemShims/COpenSSLShims", "COpenSSL"),
+        shims("CSystemShims/CArchiveShims", "COpenSSL"),
         shims("Sources/Generated/CMessages", "CProtobuf"),
         shims("Sources/Generated/CTemporalMessages", "CProtobuf CRequestCheck"),
         shims("Sources/Generated/CEngineMessages", "CProtobuf CTemporalMessages"),

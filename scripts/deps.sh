@@ -6,7 +6,7 @@ set -euo pipefail
 # Release builds link libjemalloc-dev. libmimalloc2.0 and procps serve swift-build.sh.
 packages=(libuv1-dev libnghttp2-dev libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libssl-dev
     libsqlite3-dev libhttp-parser-dev zlib1g-dev libcurl4-openssl-dev pkg-config python3 python3-venv curl
-    libjemalloc-dev libmimalloc2.0 procps tzdata "$@")
+    libzstd-dev libjemalloc-dev libmimalloc2.0 procps tzdata "$@")
 
 missing=()
 for package in "${packages[@]}"; do

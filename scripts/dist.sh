@@ -19,6 +19,7 @@ archive() { # NAME FLAGS…: the package, and what links it statically
 archive libuv -l:libuv_a.a -lpthread -ldl -lrt
 archive sqlite3 -l:libsqlite3.a -lm -l:libz.a
 archive zlib -l:libz.a
+archive libzstd -l:libzstd.a
 archive libprotobuf-c -l:libprotobuf-c.a
 archive openssl -l:libssl.a -l:libcrypto.a -ldl -lpthread
 # http-parser has no .pc file. The linker finds its archive in the folder of the next line before the system's shared library.

@@ -1,0 +1,200 @@
+import RaftoralBase
+
+/// The log of one cluster in an object store. Each object is named by the index after the one before it, and a name can be created
+/// only once, so writers cannot fork the chain. Tests/Models/fence.pml checks the rules. Confined to the loop.
+///
+/// Each method makes one attempt, and can be repeated after a failure.
+package final class ArchiveChain {
+    package enum Appended {
+        /// This object is the chain's next link. Another writer, or an earlier attempt, may have created it.
+        case link(ObjectHeader)
+        /// The name is below the floor, so whatever it holds is void.
+        case pruned(floor: LogIndex)
+    }
+
+    /// The names that one request lists, as for Amazon S3.
+    package static let listedNameCountMax = 1_000
+    /// A folder of the archive with more images or floors is refused.
+    private static let collectedNameCountMax = 1_000_000
+
+    package let store: any ObjectStore
+    package let clusterID: String
+    package let names: ObjectNames
+    package let keys: ArchiveKeys
+    package let codec: ObjectCodec
+    package let work: any Work
+    package let bugs: ArchiveBugs
+    /// For the simulator: hears each link that `append` or `end` has confirmed.
+    package var didAccept: (ObjectHeader) -> Void = { _ in }
+    private var knownFloor: LogIndex = 1
+
+    package init(_ store: any ObjectStore, clusterID: String, keys: ArchiveKeys, work: any Work, bugs: ArchiveBugs = [])
+    {
+        (self.store, self.clusterID, self.keys, self.work, self.bugs) = (store, clusterID, keys, work, bugs)
+        names = ObjectNames(clusterID: clusterID, group: .firstWorkflows)
+        codec = ObjectCodec(keys: keys, location: store.location)
+    }
+
+    /// The chain of another cluster in the same store.
+    package func chain(of clusterID: String) -> ArchiveChain {
+        ArchiveChain(store, clusterID: clusterID, keys: keys, work: work, bugs: bugs)
+    }
+
+    /// The clusters that have a log in the store.
+    package static func clusterIDs(in store: any ObjectStore) async throws(ArchiveError) -> [String] {
+        var (found, after) = ([String](), "")
+        for _ in 0..<listedNameCountMax {
+            guard let name = try await store.page("", after: after, countMax: 1).first else { return found }
+            let folder = String(name.prefix { $0 != "/" })
+            // In a bytewise order, `~` follows every character of our names.
+            after = folder == name ? name : max(name, folder + "/~")
+            guard folder != name, ObjectNames.isClusterID(folder), found.last != folder else { continue }
+            let log = ObjectNames(clusterID: folder, group: .firstWorkflows).logFolder
+            if try await !store.page(log, after: "", countMax: 1).isEmpty { found.append(folder) }
+        }
+        throw .refused("\(store.location) has too many folders: name one with --cluster, or check the prefix")
+    }
+
+    // MARK: - Names
+
+    /// Log objects below the floor are void. Read it *after* the objects that it is to confirm.
+    package func floor() async throws(ArchiveError) -> LogIndex {
+        for name in try await allNames(in: names.floorFolder, after: names.floor(knownFloor)) {
+            knownFloor = max(knownFloor, ObjectNames.index(in: name, under: names.floorFolder) ?? 1)
+        }
+        return knownFloor
+    }
+
+    /// Returns the floor if it makes the object of this name void. A pruned name can be created again, so every object needs
+    /// this check after it was read or created. One check of the lowest name covers several reads.
+    package func floor(above first: LogIndex) async throws(ArchiveError) -> LogIndex? {
+        if bugs.contains(.ignoresFloor) { return nil }
+        let floor = try await floor()
+        return floor > first ? floor : nil
+    }
+
+    package func allNames(in folder: String, after: String = "") async throws(ArchiveError) -> [String] {
+        var all: [String] = []
+        while all.count < Self.collectedNameCountMax {
+            let page = try await store.page(folder, after: all.last ?? after, countMax: Self.listedNameCountMax)
+            all += page
+            if page.count < Self.listedNameCountMax { return all }
+        }
+        throw .refused("\(codec.describe(folder)) has over \(Self.collectedNameCountMax) objects: delete old ones")
+    }
+
+    /// The names of log objects after `index`, in order. Fewer than `countMax` mean that there are no more. Files with other
+    /// names are no part of the chain, and are left out.
+    package func logNames(after index: LogIndex, countMax: Int = listedNameCountMax) async throws(ArchiveError)
+        -> [LogIndex]
+    {
+        var (found, after) = ([LogIndex](), names.log(index))
+        for _ in 0..<Self.listedNameCountMax {
+            let wanted = countMax - found.count
+            let page = try await store.page(names.logFolder, after: after, countMax: wanted)
+            found += page.compactMap { ObjectNames.index(in: $0, under: names.logFolder) }.filter { $0 > index }
+            guard page.count == wanted, found.count < countMax, let last = page.last else { return found }
+            after = last
+        }
+        throw .refused(
+            "\(codec.describe(names.logFolder)) is full of files that Raftoral did not write: move them away")
+    }
+
+    /// The highest name from `low` to `high`. A week has 600,000 names, and a store lists only forwards, so this bisects.
+    package func lastName(from low: LogIndex, to high: LogIndex = LogIndex(ObjectHeader.numberEnd))
+        async throws(ArchiveError) -> LogIndex?
+    {
+        var (best, high, after) = (nil as LogIndex?, high, max(low, 1) - 1 as LogIndex)
+        while true {
+            let page = try await logNames(after: after).prefix { $0 <= high }
+            if let last = page.last {
+                guard page.count == Self.listedNameCountMax else { return last }
+                best = last
+            } else {
+                high = after
+            }
+            guard let found = best, found < high else { return best }
+            after = found + min((high - found) / 2, found.rawValue)
+        }
+    }
+
+    // MARK: - Objects
+
+    /// Reads, authenticates and checks an object; nil if there is none. The caller checks the floor.
+    package func read(_ first: LogIndex) async throws(ArchiveError) -> LogObject? {
+        let name = names.log(first)
+        guard let bytes = try await get(name) else { return nil }
+        let object = try await work.run { [codec] () throws(ArchiveError) -> LogObject in
+            let (header, body) = try codec.decode(bytes, named: name)
+            do throws(MalformedBytes) { return try LogObject(header, body: body) } catch {
+                throw .damaged(object: codec.describe(name), reason: error.description)
+            }
+        }
+        try check(object.header, isNamed: first)
+        return object
+    }
+
+    /// As `read`, but it needs no key and authenticates nothing. So a leader continues a chain while keys change.
+    package func header(_ first: LogIndex) async throws(ArchiveError) -> ObjectHeader? {
+        guard let header = try await header(named: names.log(first)) else { return nil }
+        try check(header, isNamed: first)
+        return header
+    }
+
+    /// The header of the chain's last object, confirmed by the floor; nil for a chain that has not begun.
+    /// - Parameter hint: a name shortly before the end saves requests.
+    package func end(near hint: LogIndex = 0) async throws(ArchiveError) -> ObjectHeader? {
+        var floor = try await floor()
+        while true {
+            var name = hint > floor ? try await lastName(from: hint) : nil
+            if name == nil { name = try await lastName(from: floor) }
+            let found = try await header(name ?? floor)
+            guard let raised = try await self.floor(above: name ?? floor) else {
+                if let found { didAccept(found) }
+                if found != nil || name == nil && floor == 1 { return found }
+                throw .missing(object: codec.describe(names.log(name ?? floor)))
+            }
+            floor = raised
+        }
+    }
+
+    /// Creates the object unless its name is taken, and tells what the chain has there.
+    package func append(_ object: LogObject) async throws(ArchiveError) -> Appended {
+        let (first, name) = (object.header.first, names.log(object.header.first))
+        let found = try await create(name, object.header, { object.body }) ? object.header : try await header(first)
+        if let floor = try await floor(above: first) { return .pruned(floor: floor) }
+        guard let found else { throw .missing(object: codec.describe(name)) }
+        didAccept(found)
+        return .link(found)
+    }
+
+    private func check(_ header: ObjectHeader, isNamed first: LogIndex) throws(ArchiveError) {
+        guard header.first != first || header.kind == .imagePart || header.kind == .manifest else { return }
+        throw .damaged(object: codec.describe(names.log(first)), reason: "its header does not match its name")
+    }
+
+    func get(_ name: String) async throws(ArchiveError) -> [UInt8]? {
+        try await inStore { () throws(ObjectStoreError) in
+            try await store.get(name, byteCountMax: ObjectCodec.objectByteCountMax)
+        }
+    }
+
+    func header(named name: String) async throws(ArchiveError) -> ObjectHeader? {
+        guard let bytes = try await get(name) else { return nil }
+        return try await work.run { [codec] () throws(ArchiveError) in try codec.header(of: bytes, named: name) }
+    }
+
+    /// Returns false if the name is taken. `body` runs on a worker thread.
+    func create(_ name: String, _ header: ObjectHeader, _ body: @escaping @Sendable () -> [UInt8])
+        async throws(ArchiveError) -> Bool
+    {
+        let bytes = try await work.run { [codec] () throws(ArchiveError) in try codec.encode(header, body(), as: name) }
+        return try await inStore { () throws(ObjectStoreError) in try await store.create(name, bytes) }
+    }
+}
+
+extension ObjectStore {
+    fileprivate func page(_ folder: String, after: String, countMax: Int) async throws(ArchiveError) -> [String] {
+        try await inStore { () throws(ObjectStoreError) in try await list(folder, after: after, countMax: countMax) }
+    }
+}

@@ -63,6 +63,8 @@ struct ServeCommand: ParsableCommand {
 
     @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
 
+    @OptionGroup(title: "Archive") var archiving: ArchiveOptions
+
     @OptionGroup(title: "TLS and access") var security: SecurityOptions
 
     @Option(help: "trace, debug, info, notice, warning, error or critical.")
@@ -102,6 +104,7 @@ struct ServeCommand: ParsableCommand {
             discoveryTimeoutSeconds: discoveryTimeout, hostName: ProcessInfo.processInfo.hostName)
         configuration.clientAddress = clientAddress
         configuration.repairsFromPeers = repairFromPeers
+        configuration.archive = archiving.configuration
         http.apply(to: &configuration)
         outside.apply(to: &configuration)
         resources.apply(to: &configuration.limits)

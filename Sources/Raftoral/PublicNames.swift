@@ -30,6 +30,7 @@ import RaftoralBase
 // MARK: - Nodes
 
 public typealias Node = RaftoralNode.Node
+public typealias ArchiveConfiguration = RaftoralCluster.ArchiveConfiguration
 public typealias NodeError = RaftoralCluster.NodeError
 public typealias StartEvent = RaftoralCluster.StartEvent
 public typealias DiscoveredPeer = RaftoralClusterClient.DiscoveredPeer

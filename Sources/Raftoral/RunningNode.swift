@@ -101,6 +101,7 @@ public final class RunningNode: WorkflowClient {
         try register(&registry)
         let workflows = registry
         try configuration.prepareOutsideCalls()
+        let archive = try await ArchiveSetup.open(configuration.archive, on: loop)
         let started = try await loop.hop { () -> Result<RunningNode, NodeError> in
             var generator = SystemRandomNumberGenerator()
             var configuration = configuration
@@ -133,7 +134,11 @@ public final class RunningNode: WorkflowClient {
             do throws(NodeError) {
                 let node = try await Node.start(
                     configuration, environment: security.environment, registry: workflows, logger: logger,
-                    report: report, wire: { WebServer.start(in: $0, logger: logger) })
+                    report: report
+                ) {
+                    WebServer.start(in: $0, logger: logger)
+                    archive?.value.start(in: $0)
+                }
                 node.onStop = onStop
                 node.context.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 admin?.node = node

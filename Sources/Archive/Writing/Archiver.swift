@@ -1,0 +1,113 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralTelemetry
+
+/// Keeps the archive up to date while this node leads. Each tick starts the work that is due, and nothing waits for it.
+package final class Archiver: GroupService {
+    /// The status warns of an archive that is older than this. An idle cluster adds an entry every 10 s.
+    private static let archiveWarningMilliseconds: UInt64 = 30_000
+    /// Older programs know neither the fence nor the retention of the log.
+    private static let protocolLevel: UInt32 = 8
+
+    package let chain: ArchiveChain
+    private let node: NodeContext
+    private let group: any Group
+    private let log: LogWriter
+    private let images: ImageWriter
+    private let logJob: Job
+    private let imageJob: Job
+    private let pruneJob: Job
+    private let configuration: ArchiveConfiguration
+
+    /// Precondition: the node's configuration has an archive.
+    /// - Parameter isProbed: `StoreProbe` has accepted the store. Otherwise it runs before the first upload.
+    @discardableResult
+    package static func start(
+        in cluster: Cluster, store: any ObjectStore, keys: ArchiveKeys, isProbed: Bool = true, bugs: ArchiveBugs = []
+    ) -> Archiver {
+        let node = cluster.node
+        let chain = ArchiveChain(store, clusterID: node.clusterID, keys: keys, work: node.environment.work, bugs: bugs)
+        let archiver = Archiver(cluster, chain)
+        archiver.log.isProbed = isProbed
+        node.archive.problems = { [weak archiver] in archiver?.problems ?? [] }
+        cluster.add(archiver)
+        return archiver
+    }
+
+    private init(_ cluster: Cluster, _ chain: ArchiveChain) {
+        guard let source = cluster.archiveSource, let configuration = cluster.node.configuration.archive else {
+            invariantBroken("a node with an archiver has an archive")
+        }
+        (self.chain, node, group, self.configuration) = (chain, cluster.node, cluster.group, configuration)
+        images = ImageWriter(chain, source, group, configuration)
+        log = LogWriter(chain, source, group, images, pace: configuration.pace)
+        // A lease is renewed after a quarter of the bound, and must be archived well before it ends.
+        let interval = min(configuration.pace.uploadMilliseconds, (configuration.lagMillisecondsMax ?? .max) / 8)
+        logJob = Job(node, every: interval, failing: "cannot upload entries to the archive")
+        imageJob = Job(node, every: interval, failing: "cannot upload an image to the archive")
+        pruneJob = Job(node, every: configuration.pace.pruneMilliseconds, failing: "cannot prune the archive")
+        log.onImageWanted = { [imageJob] in imageJob.hurry() }
+        images.onUploaded = { [logJob, pruneJob] in
+            logJob.hurry()
+            pruneJob.runSoon(after: 3 * interval)
+        }
+    }
+
+    package func tick() {
+        guard group.isLeader, group.protocolLevel >= Self.protocolLevel else {
+            for job in [logJob, imageJob, pruneJob] { job.failure = nil }
+            node.archive.failure = nil
+            return images.abandon()
+        }
+        node.archive.failure = logJob.failure
+        if node.phase == .draining { logJob.hurry() }
+        if log.hasWork { logJob.runIfDue { [log] () throws(ArchiveError) in try await log.extendChain() } }
+        if log.successor != nil { return images.abandon() }
+        guard log.knowsEnd, node.phase == .running else { return }
+        imageJob.runIfDue { [images, log, logJob] () throws(ArchiveError) in
+            try await images.uploadIfDue(after: log.end, lacking: log.lackingIndex, mayBegin: logJob.failure == nil)
+        }
+        guard let keep = configuration.keepMilliseconds, logJob.failure == nil else { return }
+        pruneJob.runIfDue { [self] () throws(ArchiveError) in try await prune(keeping: keep) }
+    }
+
+    package func stop() { images.abandon() }
+
+    private func prune(keeping milliseconds: UInt64) async throws(ArchiveError) {
+        let pruner = Pruner(chain) { [self] _ in node.phase == .running && group.isLeader && log.successor == nil }
+        let outcome = try await pruner.prune(before: (log.end?.lastMilliseconds ?? 0) - Int64(clamping: milliseconds))
+        if outcome.deletedCount > 0 { node.log(.info, "pruned the archive", ["objects": "\(outcome.deletedCount)"]) }
+    }
+
+    private var problems: [String] {
+        guard log.successor == nil else { return [] }
+        guard group.protocolLevel >= Self.protocolLevel else {
+            return ["the archive begins when all nodes run this release: upgrade the others"]
+        }
+        var problems = [logJob, imageJob, pruneJob].compactMap(\.failure) + log.notices
+        let age = node.archive.ageMilliseconds
+        if group.isLeader, age > Self.archiveWarningMilliseconds {
+            let cause = log.lackingIndex == nil ? "Check the bucket and the way to it" : "It waits for an image"
+            problems.insert(
+                "the archive is \(age / 1000) s behind, so a disaster would lose that time. \(cause)", at: 0)
+        }
+        return problems
+    }
+
+    package func collect(into exposition: inout Exposition) {
+        exposition.gauge(
+            "raftoral_archive_age_seconds", "Time since the newest archived entry; up to 12 s in an idle cluster.",
+            Double(node.archive.ageMilliseconds) / 1000)
+        exposition.gauge("raftoral_archive_index", "Highest archived index.", node.archive.index.rawValue)
+        exposition.gauge(
+            "raftoral_archive_image_timestamp_seconds",
+            "Time of the newest image that this node has seen as the leader.",
+            Double(images.newest?.lastMilliseconds ?? 0) / 1000)
+        exposition.counter("raftoral_archive_gaps_total", "Gaps that this node has left in the archive.", log.gapCount)
+        for (name, job) in [("log", logJob), ("image", imageJob), ("prune", pruneJob)] {
+            exposition.counter(
+                "raftoral_archive_failures_total", "Failed attempts to update the archive.", job.failureCount,
+                [("job", name)])
+        }
+    }
+}

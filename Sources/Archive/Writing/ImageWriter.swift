@@ -1,0 +1,135 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralStorage
+
+/// Decides when the archive needs an image, and uploads it. After a failure the upload continues with the same part.
+final class ImageWriter {
+    private final class Upload {
+        let file: LocalImage
+        let name: ImageName
+        var manifest: ObjectHeader
+        var offset: UInt64 = 0
+        var progressAt: Nanoseconds
+
+        init(_ file: LocalImage, _ name: ImageName, _ manifest: ObjectHeader, now: Nanoseconds) {
+            (self.file, self.name, self.manifest, progressAt) = (file, name, manifest, now)
+        }
+    }
+
+    /// The leader checks this often that the archive still has its newest image.
+    private static let imageCheckInterval = Nanoseconds.seconds(60)
+    /// An image whose upload makes no progress for so long is removed from the node's disk.
+    private static let imageUploadPatience = Nanoseconds.seconds(120)
+    /// The pause after the node's disk has failed to make or keep an image for the archive.
+    private static let imageRetryPause = Nanoseconds.seconds(10)
+
+    var onUploaded: () -> Void = {}
+    /// The manifest of the newest image in the archive.
+    private(set) var newest: ObjectHeader?
+    /// The manifest of the last image that this node has completed since it began to lead.
+    private(set) var own: ObjectHeader?
+    private let chain: ArchiveChain
+    private let source: ArchiveSource
+    private let group: any Group
+    private let configuration: ArchiveConfiguration
+    private var upload: Upload?
+    private var checked: (term: Term, at: Nanoseconds)?
+    private var diskFailure: (error: ArchiveError, at: Nanoseconds)?
+
+    init(_ chain: ArchiveChain, _ source: ArchiveSource, _ group: any Group, _ configuration: ArchiveConfiguration) {
+        (self.chain, self.source, self.group, self.configuration) = (chain, source, group, configuration)
+    }
+
+    private var node: NodeContext { group.node }
+
+    func abandon() {
+        upload.take()?.file.remove()
+        (own, source.imageIndex) = (nil, nil)
+    }
+
+    /// - Parameters:
+    ///   - end: the last link of the chain.
+    ///   - lacking: the chain can continue only after an image that has this entry.
+    ///   - mayBegin: false while the store is down, because a new copy of the state would be in vain.
+    func uploadIfDue(after end: ObjectHeader?, lacking: LogIndex?, mayBegin: Bool) async throws(ArchiveError) {
+        if let diskFailure, node.clock.now < diskFailure.at + Self.imageRetryPause { throw diskFailure.error }
+        do {
+            if upload == nil, mayBegin, try await isDue(end, lacking) { try await begin(after: end) }
+            if let upload { try await finish(upload) }
+        } catch {
+            if case .storage = error {
+                diskFailure = (error, node.clock.now)
+                abandon()
+            }
+            if let upload, node.clock.now > upload.progressAt + Self.imageUploadPatience { abandon() }
+            throw error
+        }
+    }
+
+    private func isDue(_ end: ObjectHeader?, _ lacking: LogIndex?) async throws(ArchiveError) -> Bool {
+        try await findNewest()
+        if let lacking { return own?.last ?? 0 < lacking }
+        guard let end, group.appliedIndex > newest?.last ?? 0 else { return false }
+        guard let newest else { return true }
+        let pace = configuration.pace
+        let ageMax = min(pace.imageMilliseconds, configuration.keepMilliseconds ?? .max)
+        // Entries are executed again, so the usual restore should stay within one program.
+        return newest.program != Version.text || newest.protocolLevel < group.protocolLevel
+            || UInt64(clamping: end.lastMilliseconds - newest.lastMilliseconds) >= ageMax
+            || end.logByteCount > newest.logByteCount + max(source.storeByteCount, pace.logBeforeImageByteCountMin)
+    }
+
+    /// A manifest that was deleted or is damaged leads to a new image.
+    private func findNewest() async throws(ArchiveError) {
+        let term = group.term
+        if let checked, checked.term == term, node.clock.now < checked.at + Self.imageCheckInterval { return }
+        let name = checked?.term == term ? newest?.image : try await ArchiveImages(chain).complete().last
+        var found: ObjectHeader?
+        do { if let name { found = try await chain.header(named: chain.names.manifest(of: name)) } } catch {
+            if case .store = error { throw error }
+        }
+        (newest, checked) = (found, (term, node.clock.now))
+    }
+
+    private func begin(after end: ObjectHeader?) async throws(ArchiveError) {
+        let id = UInt64.random(in: 1..<ObjectHeader.numberEnd, using: &node.random)
+        source.imageIndex = group.appliedIndex
+        let file = try await onLocalDisk { () throws(StorageError) in
+            try await source.makeImage(id: id, partByteCountMax: configuration.pace.imagePartByteCountMax)
+        }
+        guard group.isLeader, node.phase == .running else { return file.remove() }
+        let name = ImageName(index: file.head.metadata.index, milliseconds: max(0, file.milliseconds), id: id)
+        var manifest = ObjectHeader(.manifest)
+        (manifest.image, manifest.last, manifest.lastMilliseconds) = (name, name.index, name.milliseconds)
+        (manifest.digestAfter, manifest.logByteCount) = (file.head.digest, end?.logByteCount ?? 0)
+        (manifest.members, manifest.protocolLevel) = (source.members, group.protocolLevel)
+        (manifest.imageByteCount, manifest.imageChecksum) = (file.byteCount, file.checksum)
+        upload = Upload(file, name, manifest, now: node.clock.now)
+        if chain.bugs.contains(.writesGapFirst), end != nil { didComplete(manifest) }
+    }
+
+    /// Only this node knows the names, so one that is taken has the content of an earlier attempt.
+    private func finish(_ upload: Upload) async throws(ArchiveError) {
+        let report = ProgressReport("uploading an image to the archive", of: group.id, node)
+        while upload.offset < upload.file.byteCount {
+            let part = try await onLocalDisk { () throws(StorageError) in try await upload.file.part(at: upload.offset)
+            }
+            guard !part.isEmpty else { throw .storage(.closed) }
+            let name = chain.names.part(upload.manifest.partCount, of: upload.name)
+            _ = try await chain.create(name, ObjectHeader(.imagePart)) { part }
+            guard self.upload === upload else { return }
+            (upload.offset, upload.progressAt) = (upload.offset + UInt64(part.count), node.clock.now)
+            upload.manifest.partCount += 1
+            report.update(upload.offset, of: upload.file.byteCount)
+        }
+        _ = try await chain.create(chain.names.manifest(of: upload.name), upload.manifest) { [] }
+        self.upload.take()?.file.remove()
+        node.log(.info, "the archive has a new image", ["index": "\(upload.name.index)", "bytes": "\(upload.offset)"])
+        didComplete(upload.manifest)
+    }
+
+    private func didComplete(_ manifest: ObjectHeader) {
+        (own, newest) = (manifest, manifest)
+        onUploaded()
+    }
+}

@@ -1,0 +1,158 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralRaft
+
+/// Extends the chain with committed entries, or with a gap where no voter has them. A former leader may still be doing the same.
+final class LogWriter {
+    /// A leader that lacks entries for the archive tries for so long to hand over to a voter that has them.
+    private static let gapPatience = Nanoseconds.seconds(3)
+    /// The status reports a gap in the archive for so long.
+    private static let gapNoticeTime = Nanoseconds.seconds(3_600)
+
+    var isProbed = true
+    var boundMilliseconds: () -> UInt64? = { nil }
+    var onSeal: (_ successor: String) -> Void = { _ in }
+    var onImageWanted: () -> Void = {}
+    /// The last link that this node has seen. Nil: the chain has not begun, or `knowsEnd` is false.
+    private(set) var end: ObjectHeader?
+    /// The next entry of the chain, if only an image can replace it.
+    private(set) var lackingIndex: LogIndex?
+    private(set) var gapCount: UInt64 = 0
+    private let chain: ArchiveChain
+    private let source: ArchiveSource
+    private let group: any Group
+    private let images: ImageWriter
+    private let pace: ArchivePace
+    /// The term in which `end` was looked up. Other leaders may have added many links since.
+    private var endTerm: Term?
+    private var lackingSince: Nanoseconds?
+    private var gapAt: Nanoseconds?
+    private var hasLostObjects = false
+
+    init(_ chain: ArchiveChain, _ source: ArchiveSource, _ group: any Group, _ images: ImageWriter, pace: ArchivePace) {
+        (self.chain, self.source, self.group, self.images, self.pace) = (chain, source, group, images, pace)
+    }
+
+    private var node: NodeContext { group.node }
+    private var mayWrite: Bool { group.isLeader && node.phase != .stopped && successor == nil }
+    var knowsEnd: Bool { endTerm == group.term }
+    var hasWork: Bool { !knowsEnd || successor != nil || end?.last != group.appliedIndex }
+    /// The cluster that has sealed the chain.
+    var successor: String? { end?.kind == .seal ? end?.members.clusterID : nil }
+
+    var notices: [String] {
+        let isRecent = gapAt.map { node.clock.now < $0 + Self.gapNoticeTime } ?? false
+        let gap = "the archive has a new gap, whose times cannot be restored: see 'raftoral archive list'"
+        let loss =
+            "\(chain.store.location) lacks objects that the cluster has uploaded. All nodes must share one bucket or "
+            + "folder: check that, run 'raftoral archive verify', and restart this node"
+        return (isRecent ? [gap] : []) + (hasLostObjects ? [loss] : [])
+    }
+
+    /// Uploads what is applied now, as far as possible.
+    func extendChain() async throws(ArchiveError) {
+        if !isProbed {
+            try await inStore { () throws(ObjectStoreError) in
+                try await StoreProbe.run(chain.store, id: node.random.next())
+            }
+            isProbed = true
+        }
+        let target = group.appliedIndex
+        while mayWrite {
+            if !knowsEnd { try await findEnd() }
+            guard mayWrite, end?.last ?? 0 < target, let object = try await nextObject() else { break }
+            try await append(object)
+        }
+        if let successor {
+            if node.phase != .stopped { onSeal(successor) }
+        } else if let end, mayWrite, knowsEnd, end.last > source.lastIndex {
+            throw foreign(end, "it ends after this leader's log")
+        }
+    }
+
+    private func findEnd() async throws(ArchiveError) {
+        let (term, archived) = (group.term, node.archive.index)
+        let hint = archived.rawValue - min(archived.rawValue, UInt64(LogObject.logObjectEntryCountMax))
+        end = try await chain.end(near: LogIndex(hint))
+        (endTerm, lackingIndex, lackingSince) = (term, nil, nil)
+        if end?.last ?? 0 < archived { hasLostObjects = true }
+        if let end, end.last == group.appliedIndex, end.digestAfter == source.appliedDigest { didReach(end) }
+    }
+
+    private func append(_ object: LogObject) async throws(ArchiveError) {
+        if object.header.kind == .gap, end != nil, chain.bugs.contains(.skipsNames) { return didReach(object.header) }
+        guard case .link(let link) = try await chain.append(object) else {
+            endTerm = nil
+            return
+        }
+        if link.kind == .gap, link.first > 1, link.image == object.header.image {
+            (gapCount, gapAt) = (gapCount + 1, node.clock.now)
+            node.log(.warning, "the archive continues after a gap", ["first": "\(link.first)", "last": "\(link.last)"])
+        }
+        didReach(link)
+    }
+
+    private func didReach(_ link: ObjectHeader) {
+        (end, lackingIndex, lackingSince) = (link, nil, nil)
+        guard mayWrite, link.last <= source.lastIndex else { return }
+        let age = link.lastMilliseconds == 0 ? 0 : UInt64(clamping: group.milliseconds - link.lastMilliseconds)
+        node.archive.advance(to: link.last, ageMilliseconds: age)
+        node.requestTurn()
+    }
+
+    // MARK: - The next object
+
+    /// The result is nil while the chain waits for another leader or for an image.
+    private func nextObject() async throws(ArchiveError) -> LogObject? {
+        // A group with a damaged store skips entries, and does not know the bounds that they state.
+        guard !source.isDamaged else { return nil }
+        guard let end, let entries = await source.entries(from: end.last + 1, byteCountMax: pace.logObjectByteCountMax)
+        else { return mayWrite ? gap() : nil }
+        guard !entries.isEmpty, !source.isDamaged else { return nil }
+        let (applied, digest, header) = (
+            group.appliedIndex, source.appliedDigest, describingCluster(end.next(.entries))
+        )
+        let object = await chain.work.run {
+            LogObject(header, entries: Array(entries.prefix(LogObject.logObjectEntryCountMax)))
+        }
+        guard object.header.last != applied || object.header.digestAfter == digest else {
+            endTerm = nil
+            throw foreign(end, "it has other entries than this cluster")
+        }
+        return object
+    }
+
+    private func gap() -> LogObject? {
+        var header = describingCluster(end?.next(.gap) ?? ObjectHeader(.gap))
+        let since = lackingSince ?? node.clock.now
+        lackingSince = since
+        // The answers to heartbeats say which entries the others have.
+        if end != nil, group.members.count > 1, node.clock.now < since + Self.gapPatience {
+            source.transferLeadership(toHolderOf: header.first)
+            return nil
+        }
+        guard let manifest = images.own, manifest.last >= header.first else {
+            lackingIndex = header.first
+            onImageWanted()
+            return nil
+        }
+        (header.last, header.digestAfter, header.image) = (manifest.last, manifest.digestAfter, manifest.image)
+        header.lastMilliseconds = max(header.lastMilliseconds, manifest.lastMilliseconds)
+        return LogObject(header)
+    }
+
+    /// The state here is at or after the object's last entry, so the bound covers every lease that the object can grant.
+    private func describingCluster(_ header: ObjectHeader) -> ObjectHeader {
+        var next = header
+        (next.members, next.boundMilliseconds) = (source.members, boundMilliseconds())
+        next.members.highestNodeID = max(next.members.highestNodeID, header.members.highestNodeID)
+        next.protocolLevel = max(header.protocolLevel, group.protocolLevel)
+        return next
+    }
+
+    private func foreign(_ link: ObjectHeader, _ reason: String) -> ArchiveError {
+        .refused(
+            "cannot continue after \(chain.codec.describe(chain.names.log(link.first))): \(reason). If the nodes were "
+                + "started from copies of their disks, give them another --archive")
+    }
+}

@@ -1,0 +1,49 @@
+import ArgumentParser
+import RaftoralClientCommands
+import RaftoralCluster
+
+/// Where and how a node archives the cluster's log.
+struct ArchiveOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Upload the log every second, and images of the state, to s3://BUCKET/PREFIX or to a folder that all nodes share.",
+            valueName: "location"))
+    var archive: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "The keys of the archive, one on each line, as 'openssl rand -hex 32' writes them. The first one encrypts.",
+            valueName: "file"))
+    var archiveKeyFile: String?
+
+    @Flag(help: "Allow an archive that is not encrypted.")
+    var archivePlain = false
+
+    @Option(
+        help: ArgumentHelp(
+            "Delete what only a restore to an earlier time needs, such as 7d. Default: keep all.", valueName: "time"),
+        transform: TimeSpan.argument)
+    var archiveKeep: TimeSpan?
+
+    @Option(
+        help: ArgumentHelp(
+            "Stop serving while the archive is older than this, such as 30s. That bounds the loss. Default: continue.",
+            valueName: "time"), transform: TimeSpan.argument)
+    var archiveLagMax: TimeSpan?
+
+    func validate() throws {
+        if archive == nil, archiveKeyFile != nil || archivePlain || archiveKeep != nil || archiveLagMax != nil {
+            throw ValidationError("The flags of an archive need --archive: give s3://BUCKET/PREFIX or a folder.")
+        }
+        if let problem = configuration?.problem { throw ValidationError(problem) }
+    }
+
+    var configuration: ArchiveConfiguration? {
+        guard let archive else { return nil }
+        var configuration = ArchiveConfiguration(location: archive, keyFile: archiveKeyFile)
+        configuration.isPlain = archivePlain
+        configuration.keepMilliseconds = archiveKeep.map { UInt64($0.seconds) * 1000 }
+        configuration.lagMillisecondsMax = archiveLagMax.map { UInt64($0.seconds) * 1000 }
+        return configuration
+    }
+}

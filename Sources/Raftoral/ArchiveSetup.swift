@@ -1,0 +1,53 @@
+import RaftoralArchive
+import RaftoralBase
+import RaftoralCluster
+import RaftoralObjectStores
+import RaftoralReactor
+
+/// Finds at the start what would otherwise fail with the first upload. Confined to the loop.
+final class ArchiveSetup {
+    /// A node waits for so long for its archive when it starts. A store that is down must not keep the cluster down.
+    private static let archiveProbeTimeout = Nanoseconds.seconds(5)
+
+    private let store: any ObjectStore
+    private let keys: ArchiveKeys
+    private var isProbed = false
+
+    private init(_ store: any ObjectStore, _ keys: ArchiveKeys) { (self.store, self.keys) = (store, keys) }
+
+    static func open(_ configuration: ArchiveConfiguration?, on loop: EventLoop) async throws -> LoopOwned<
+        ArchiveSetup
+    >? {
+        guard let configuration else { return nil }
+        if let problem = configuration.problem { throw ArchiveError.refused(problem) }
+        let keys = try ArchiveKeys(file: configuration.keyFile, acceptsPlain: configuration.isPlain, disk: FileDisk())
+        return try await loop.hop { () -> Result<LoopOwned<ArchiveSetup>, ArchiveError> in
+            do throws(ObjectStoreError) {
+                let setup = ArchiveSetup(try ObjectStores.open(configuration.location, on: loop), keys)
+                if let failure = await setup.probe(on: loop), failure.kind == .refused { throw failure }
+                return .success(LoopOwned(setup, by: loop))
+            } catch {
+                return .failure(.refused("Cannot use --archive: \(error)"))
+            }
+        }.get()
+    }
+
+    func start(in cluster: Cluster) { Archiver.start(in: cluster, store: store, keys: keys, isProbed: isProbed) }
+
+    private func probe(on loop: EventLoop) async -> ObjectStoreError? {
+        let failure = Promise<ObjectStoreError?>()
+        let timer = loop.clock.schedule(after: Self.archiveProbeTimeout) { failure.fulfill(nil) }
+        defer { timer.cancel() }
+        let bound = LoopBound(self, to: loop)
+        loop.start {
+            do throws(ObjectStoreError) {
+                try await StoreProbe.run(bound.value.store, id: .random(in: .min ... .max))
+                bound.value.isProbed = true
+                failure.fulfill(nil)
+            } catch {
+                failure.fulfill(error)
+            }
+        }
+        return await failure.wait()
+    }
+}

@@ -26,7 +26,9 @@ package struct StatusCommand: ClientCommand {
     private func show(_ overview: GetOverviewResponse) {
         let (cluster, now) = (overview.cluster, overview.nowMilliseconds)
         let backup = cluster.backupMilliseconds == 0 ? "" : " Last backup \(age(cluster.backupMilliseconds, now)) ago."
-        Console.show("\(cluster.health.symbol) \(cluster.verdict)\(backup)")
+        let archive =
+            cluster.archiveMilliseconds == 0 ? "" : " Archived until \(age(cluster.archiveMilliseconds, now)) ago."
+        Console.show("\(cluster.health.symbol) \(cluster.verdict)\(archive)\(backup)")
         for note in cluster.notes { Console.show("  • \(note)") }
         if cluster.health == .down {
             let time = overview.stateMilliseconds > 1 ? " \(age(overview.stateMilliseconds, now)) ago" : ""
@@ -137,12 +139,15 @@ private struct StatusView: Encodable {
     var problems: [Problem]
     var waiting: [String: UInt64]
     var learnsAboutWorkers: Bool
+    var archiveMilliseconds, backupMilliseconds: Int64?
 
     init(_ overview: GetOverviewResponse) {
         (health, verdict) = (overview.health.name, overview.verdict)
         (clusterHealth, clusterVerdict, notes) = (
             overview.cluster.health.name, overview.cluster.verdict, overview.cluster.notes
         )
+        archiveMilliseconds = overview.cluster.archiveMilliseconds == 0 ? nil : overview.cluster.archiveMilliseconds
+        backupMilliseconds = overview.cluster.backupMilliseconds == 0 ? nil : overview.cluster.backupMilliseconds
         nodes = overview.cluster.nodes.map {
             Node(
                 nodeID: $0.nodeID.rawValue, address: $0.address, version: $0.version, answers: $0.answers,

@@ -107,6 +107,10 @@ extension ClusterSurvey.Result {
             report.nodes.append(node)
             report.notes += ClusterSurvey.notes(on: node, nowMilliseconds: nowMilliseconds)
             report.backupMilliseconds = max(report.backupMilliseconds, node.facts?.backupMilliseconds ?? 0)
+            report.archiveMilliseconds = max(report.archiveMilliseconds, node.facts?.archiveMilliseconds ?? 0)
+        }
+        if Set(report.nodes.compactMap { $0.facts?.archiveLocation.split(separator: "/") }).count > 1 {
+            report.notes.append("The nodes differ in --archive, and only the leader uploads: give all the same value.")
         }
         if report.health == .well, report.notes.count > noteCount { report.health = .warning }
         report.events = events
@@ -117,6 +121,7 @@ extension ClusterSurvey.Result {
 extension ClusterSurvey {
     fileprivate static func notes(on node: NodeReport, nowMilliseconds: Int64) -> [String] {
         var notes = node.diskProblem.isEmpty ? [] : ["Node \(node.nodeID): \(node.diskProblem)."]
+        notes += (node.facts?.archiveProblems ?? []).map { "Node \(node.nodeID): \($0)." }
         if node.lagEntryCount > lagEntryCountMax {
             notes.append(
                 "Node \(node.nodeID) is \(node.lagEntryCount) entries behind. If this lasts, check its disk and processor."

@@ -42,7 +42,11 @@ final class OwnFacts: GroupService {
                 cacheBytesMax: UInt64(clamping: workflows.engine.limits.cacheByteCountMax),
                 diskFreeBytes: diskFreeByteCount ?? 0,
                 certificateExpiryMilliseconds: Int64(exactly: expiry * 1_000) ?? 0,
-                backupMilliseconds: node.history.backupMilliseconds)
+                backupMilliseconds: node.history.backupMilliseconds,
+                archiveLocation: node.configuration.archive?.location ?? "",
+                archiveMilliseconds: node.archive.index == 0
+                    ? 0 : node.clock.wallMilliseconds - Int64(node.archive.ageMilliseconds),
+                archiveProblems: node.archive.problems())
             call.respond(
                 GetNodeReportResponse(
                     nodeID: node.id, clusterID: node.clusterID, version: Version.text, facts: facts,

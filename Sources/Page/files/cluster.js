@@ -37,6 +37,7 @@ export function cluster(visit) {
       verdict(report.health, "h1", report.verdict),
       h("p.lead", dotted(`As node ${report.answeringNodeId} sees it`,
         report.backupMilliseconds ? ["Backup ", when(report.backupMilliseconds)] : "No backup since the nodes started",
+        report.archiveMilliseconds && ["Archived ", when(report.archiveMilliseconds)],
         report.clusterId && ["Cluster ", id(report.clusterId)])),
       notes(report),
       table("nodes", ["Role", "Node.main.wide", "Lag.number", "Memory.number", "Cache.number", "Free disk.number",

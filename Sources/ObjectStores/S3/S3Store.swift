@@ -108,17 +108,16 @@ final class S3Store: ObjectStore {
         _ method: CurlClient.Method, _ url: OutsideURL, fields: HTTPFields = [], body: [UInt8] = [],
         hash: String = AWSSignature.hash([]), byteCountMax: Int = 0
     ) async throws(ObjectStoreError) -> AWSAnswer {
-        func attempt(_ key: AWSCredentials) async throws(ObjectStoreError) -> AWSAnswer {
+        func signed(by key: AWSCredentials) -> HTTPFields {
             let signature = AWSSignature(
                 credentials: key, region: place.region, seconds: clock.wallMilliseconds / 1_000)
-            let signed = signature.sign(method.rawValue, url, fields: fields, bodyHash: hash)
-            return try await client.send(method, url, fields: signed, body: body, byteCountMax: byteCountMax)
+            return signature.sign(method.rawValue, url, fields: fields, bodyHash: hash)
         }
         let key = try await credentials.current()
-        let answer = try await attempt(key)
+        let answer = try await client.send(method, url, fields: signed(by: key), body: body, byteCountMax: byteCountMax)
         // The refused request has had no effect, so callers need not notice that credentials were rotated.
         guard answer.blamesCredentials, let newer = try await credentials.replacement(of: key) else { return answer }
-        return try await attempt(newer)
+        return try await client.send(method, url, fields: signed(by: newer), body: body, byteCountMax: byteCountMax)
     }
 
     private func start<Value>(

@@ -20,7 +20,7 @@ let imports: KeyValuePairs = [
     "ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
-    "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule",
+    "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule Synchronization",
     "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd Logging DequeModule",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "Web": "Transport ProtoJSON Router Cluster Page Logging Glibc",

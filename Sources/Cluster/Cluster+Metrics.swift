@@ -18,6 +18,7 @@ extension Cluster {
             "raftoral_peer_streams", "Streams of other nodes that are open here.", peers.inboundStreams.count)
         node.metrics.collect(into: &exposition)
         snapshotSender.collect(into: &exposition)
+        fence.collect(into: &exposition, heldAnswerCount: router.answers.heldCount)
         for repair in repairs {
             let labels = [("group", "\(repair.group.id)")]
             exposition.gauge(

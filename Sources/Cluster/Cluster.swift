@@ -11,6 +11,7 @@ import RaftoralTransport
 public final class Cluster {
     package let node: NodeContext
     package let router: Router
+    package let fence: Fence
     package let memberList = MemberList()
     /// Nil: this node has no archive.
     package let archiveSource: ArchiveSource?
@@ -45,6 +46,7 @@ public final class Cluster {
     private let backups: BackupServer
     let reconciler: MembershipReconciler
     private let watch: ClusterWatch
+    private let fenceKeeper: FenceKeeper
     private let operators: ClusterService
 
     /// Of `group`.
@@ -81,6 +83,8 @@ public final class Cluster {
             groups[1], node: node, peers: peers, disk: disk, time: time, store: stores[groups[1].id])
         archiveSource = ArchiveSource(localGroup, peers: peers, durableLog: durableLog, stores: stores)
         (mailbox.archive, stores.archive) = (archiveSource, archiveSource)
+        fence = Fence(node: node, group: groups[1], membership: opened.membership)
+        fenceKeeper = FenceKeeper(fence, localGroup)
         catchUps = CatchUpSender(node: node, groups: groups, durableLog: durableLog, peers: peers, mailbox: mailbox)
         snapshotSender = SnapshotSender(node: node, groups: groups, stores: stores, catchUps: catchUps)
         snapshotReceiver = SnapshotReceiver(node: node, groups: groups, stores: stores, peers: peers, mailbox: mailbox)
@@ -97,9 +101,12 @@ public final class Cluster {
         operators = ClusterService(
             node: node, groups: groups, membershipGroup: membershipGroup, peers: peers, disk: disk,
             reconciler: reconciler)
-        readiness = Readiness(node: node, groups: groups, disk: disk, reconciler: reconciler, server: server)
+        readiness = Readiness(
+            node: node, groups: groups, disk: disk, reconciler: reconciler, server: server, fence: fence)
         health = HealthService(node: node, readiness: readiness, server: server)
         router = Router(server: server, group: localGroup, environment: node.environment, limits: node.limits)
+        localGroup.fence = fence
+        router.answers.lease = fence
     }
 
     // MARK: - For the wiring
@@ -183,6 +190,7 @@ public final class Cluster {
         stores.verifier.register(on: router, localGroup)
         operators.register(on: router)
         backups.register(on: router)
+        fenceKeeper.register(on: router)
         health.register(on: router)
         ReflectionService.register(on: router, of: server)
         router.onRefusal = { [node] in node.logRefusal(of: $0, needing: $1, $2) }
@@ -196,6 +204,7 @@ public final class Cluster {
         guard node.phase != .stopped else { return }
         let now = node.clock.now
         stepInbox()
+        fence.follow()
         catchUps.advance()
         for group in groups {
             group.propose(now: now, milliseconds: time.stampMilliseconds(for: group))
@@ -217,7 +226,11 @@ public final class Cluster {
         var messages = mailbox.inbox.take()
         defer { mailbox.inbox.release(&messages) }
         for (group, message) in messages {
-            guard let group = groups[group], hasCapacity(for: message, in: group) else { continue }
+            guard let group = groups[group] else { continue }
+            guard hasCapacity(for: message, in: group) else {
+                if message.kind == .propose, group.damage == nil { stepIntoReserve(message.onlyFenceEntries, group) }
+                continue
+            }
             if message.kind == .propose,
                 disk.refusal(ofByteCount: message.entries.reduce(0) { $0 + $1.data.count }, in: group) != nil
             {
@@ -267,6 +280,7 @@ public final class Cluster {
         if output.configurationChanged { writes.writeCommit(of: group.id) }
         if !output.answers.isEmpty { answers.append(contentsOf: output.answers) }
         guard group === localGroup.raft else { return }
+        fence.follow()
         router.follow(leader: group.leader)
         for service in services { service.didApply() }
     }
@@ -310,6 +324,7 @@ public final class Cluster {
     private func didInstall(_ state: IncomingState, in group: RaftGroup) {
         // From here on, what the services read comes from the new file.
         stores.adopt(state, in: group)
+        fence.follow()
         for repair in repairs where repair.group === group { repair.didInstall() }
         if group === localGroup.raft { for service in services { service.didInstallSnapshot() } }
         node.reconcileSoon()
@@ -346,7 +361,12 @@ public final class Cluster {
             refuseUnreachableReads(of: group)
             node.metrics.sample(group)
         }
+        fenceKeeper.tick()
+        fence.watch()
+        router.answers.tick()
         readiness.tick()
+        // Calls within the process have no connection from which they could be sent away.
+        if fence.isClosed { for service in services { service.drain() } }
         for service in services { service.tick() }
         snapshotSender.tick()
         catchUps.tick()

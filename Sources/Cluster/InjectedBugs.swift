@@ -68,4 +68,16 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let forgetsSkippedTimes = NodeInjectedBugs(rawValue: 1 << 23)
     /// A full disk also refuses the commands that would free space.
     public static let neverUsesReserve = NodeInjectedBugs(rawValue: 1 << 24)
+    /// A lease counts from when the node hears that any entry is archived, however old that is (`NO_OWN_CLOCK`).
+    public static let leasesByArchivedIndex = NodeInjectedBugs(rawValue: 1 << 57)
+    /// Answers and tasks leave without a lease (`NO_ACK_CHECK`).
+    public static let answersWithoutLease = NodeInjectedBugs(rawValue: 1 << 58)
+    /// Steps and outgoing calls begin without a lease (`NO_STEP_CHECK`).
+    public static let attemptsWithoutLease = NodeInjectedBugs(rawValue: 1 << 59)
+    /// A node that has lost its lease proposes no renewal (`NO_RENEW_ALWAYS`).
+    public static let renewsOnlyWithLease = NodeInjectedBugs(rawValue: 1 << 60)
+    /// Renewals are further apart than the bound (`NO_RENEW_EARLY`).
+    public static let renewsLate = NodeInjectedBugs(rawValue: 1 << 61)
+    /// A planned switch stops only the node that was asked, until it restarts (`NO_STOP_ENTRY`).
+    public static let stopsOnlyOneNode = NodeInjectedBugs(rawValue: 1 << 62)
 }

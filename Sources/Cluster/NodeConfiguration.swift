@@ -37,6 +37,9 @@ public struct NodeConfiguration: Sendable {
     /// Further names under which browsers and HTTP clients reach the node, such as that of a proxy: `HOST` or `HOST:PORT`.
     /// IP addresses, `localhost`, `hostName` and the hosts of the node's addresses need no entry.
     public var httpHosts: [String] = []
+    /// Lets a cluster serve whose archive shows a lag bound and is gone for good. The node's refusals name the index. Set it only if
+    /// no standby of that archive is or will be promoted, because nothing stops this cluster then.
+    public var abandonedArchiveIndex: UInt64?
     /// Patterns of the URLs that Nexus endpoints and callbacks may make the node call, such as `https://*.example.com/hooks`.
     /// With any, the node loads libcurl when it starts.
     public var allowedURLs: [String] = []

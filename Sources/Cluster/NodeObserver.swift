@@ -16,6 +16,13 @@ public protocol NodeObserver: AnyObject, Sendable {
     func guessedTime(node: NodeID)
     /// A leader whose log begins with `firstIndex` is about to make `node` a voter.
     func promotes(_ node: NodeID, in group: GroupID, firstIndex: LogIndex)
+    /// The node has passed the lease check, and now sends an answer or a task, or begins a step or an outgoing call.
+    func passedLeaseCheck(node: NodeID)
+}
+
+@_spi(Simulation)
+extension NodeObserver {
+    public func passedLeaseCheck(node: NodeID) {}
 }
 
 extension RaftGroup {

@@ -22,6 +22,7 @@ final class Readiness {
     private let disk: DiskMonitor
     private let reconciler: MembershipReconciler
     private let server: GRPCServer
+    private let fence: Fence
     private var states = FlatMap<GroupID, GroupState>()
     /// The write to the log that is under way, by its beginning, and for how long it has been.
     private var write: (since: Nanoseconds?, ticks: UInt64) = (nil, 0)
@@ -33,8 +34,10 @@ final class Readiness {
     var onChange: () -> Void = {}
 
     init(
-        node: NodeContext, groups: [RaftGroup], disk: DiskMonitor, reconciler: MembershipReconciler, server: GRPCServer
+        node: NodeContext, groups: [RaftGroup], disk: DiskMonitor, reconciler: MembershipReconciler, server: GRPCServer,
+        fence: Fence
     ) {
+        self.fence = fence
         self.node = node
         self.groups = groups
         self.disk = disk
@@ -44,6 +47,13 @@ final class Readiness {
 
     /// Empty: ready. In plain words what is missing.
     var reasons: [String] {
+        let others = reasonsBesideFence
+        // Whatever else is wrong is the likelier cause of a missing lease.
+        guard others.isEmpty || fence.isStopped, let problem = fence.problem else { return others }
+        return [problem] + others
+    }
+
+    var reasonsBesideFence: [String] {
         if node.phase != .running { return ["the node is shutting down"] }
         if reconciler.isRemoved { return ["the node was removed from the cluster"] }
         var reasons = groups.compactMap(reason)
@@ -116,6 +126,7 @@ final class Readiness {
             state.isProbing = false
             if case .success = result, group.leader != .none {
                 state.isCaughtUp = true
+                if group.id != .membership { fence.hasCaughtUp = true }
                 state.ticksSinceConfirmation = 0
             }
             states[group.id] = state
@@ -129,14 +140,15 @@ final class Readiness {
             server.dismissal = nil
             return node.log(.notice, "the node is ready, and serves clients again")
         }
-        guard unreadyTicks >= ticks(node.limits.node.unreadyGraceMilliseconds),
+        guard unreadyTicks >= ticks(node.limits.node.unreadyGraceMilliseconds) || fence.isClosed,
             !wasDismissing || reasons != lastReasons
         else { return }
         let text = reasons.joined(separator: "; ")
         if !wasDismissing {
             node.log(.warning, "the node is not ready, and sends its clients away", ["reason": "\(text)"])
         }
-        server.dismissal = GRPCStatus(.unavailable, "node \(node.id) cannot serve (\(text)): ask another node")
+        let message = fence.isStopped ? text : "node \(node.id) cannot serve (\(text)): ask another node"
+        server.dismissal = GRPCStatus(.unavailable, message)
     }
 
     private var stalledTicks: UInt64 { ticks(node.limits.node.stalledMilliseconds) }

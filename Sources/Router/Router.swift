@@ -36,6 +36,7 @@ package struct RequestRefusal {
 /// The handler of one method, and its optional hooks.
 package final class Route<Request: MethodRequest> {
     fileprivate let method: Method
+    fileprivate let needsLease: Bool
     fileprivate let handler: (any ServiceCall, Request) -> Void
     /// Runs on each node that the call passes, before it is forwarded or handled. False: the call has its answer.
     package var screen: ((any ServiceCall, Request) -> Bool)?
@@ -51,6 +52,7 @@ package final class Route<Request: MethodRequest> {
     fileprivate init(_ method: Method, _ handler: @escaping (any ServiceCall, Request) -> Void) {
         self.method = method
         self.handler = handler
+        needsLease = method.needsLease
         if method.node == .leader, method.path.hasPrefix("/temporal.") {
             timeoutMilliseconds = TimedCall.timeoutMillisecondsDefault
         }
@@ -59,8 +61,8 @@ package final class Route<Request: MethodRequest> {
 
 /// The one way into a node, for calls over gRPC and HTTP, calls that another node has forwarded, and calls within the process.
 ///
-/// A call passes these steps, as its row in proto/methods.toml says: role and request check (only over the wire), protocol level,
-/// namespace, forwarding to the leader, handler. Confined to the loop.
+/// A call passes these steps, as its row in proto/methods.toml says: role and request check (only over the wire), lease, protocol
+/// level, namespace, forwarding to the leader, handler. Confined to the loop.
 package final class Router {
     package typealias RequestCheck = (UnsafeRawBufferPointer) -> RequestRefusal?
 
@@ -80,6 +82,7 @@ package final class Router {
     package var serveOtherHTTP: (HTTPExchange, RequestTarget) -> Bool = { _, _ in false }
 
     package let server: GRPCServer
+    package let answers: AnswerGate
     private var access: AccessControl?
     private let group: any RoutedGroup
     private let environment: Environment
@@ -100,6 +103,7 @@ package final class Router {
         self.group = group
         self.environment = environment
         self.limits = limits
+        answers = AnswerGate(clock: environment.clock, patience: .milliseconds(limits.node.proposalTimeoutMilliseconds))
         leaderChannels = LeaderChannels(environment: environment, limits: limits.peerWire)
         serve { [unowned self] (call, forwarded: ForwardedCall) in
             let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
@@ -124,7 +128,7 @@ package final class Router {
         encodedRoutes[route.method.path] = { $0.receive($1, $2, route, check) }
         guard route.method.node == .leader else { return route }
         forwardedRoutes[route.method.path] = { router, call, bytes in
-            do { router.dispatch(call, try Request(decoding: bytes), route) } catch {
+            do { router.dispatch(router.guarded(call, route), try Request(decoding: bytes), route) } catch {
                 call.fail(.invalidArgument, "\(error)")
             }
         }
@@ -159,6 +163,7 @@ package final class Router {
     @inline(__always)
     private func admit<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
         if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) { return call.fail(refusal) }
+        let call = guarded(call, route)
         guard let timeout = route.timeoutMilliseconds, call.deadline == nil else {
             return dispatch(call, request, route)
         }
@@ -279,11 +284,22 @@ package final class Router {
                 call.giveUp(GRPCStatus(.deadlineExceeded, "not within \(timeout / 1_000_000) ms"))
             }
         }
-        dispatch(call, request, unsafeDowncast(route, to: Route<Request>.self))
+        let typed = unsafeDowncast(route, to: Route<Request>.self)
+        dispatch(guarded(call, typed), request, typed)
         return { call.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
     }
 
+    private func guarded<Request>(_ call: any ServiceCall, _ route: Route<Request>) -> any ServiceCall {
+        route.needsLease
+            ? answers.guarding(call, acknowledges: route.method.acknowledges, abandon: route.abandon) : call
+    }
+
     private func dispatch<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+        if route.needsLease, let lease = answers.lease, lease.problem != nil {
+            return call.hold(while: { lease.problem }, until: lease.expectedUntil, environment.clock) { [self] in
+                if !call.isCancelled { dispatch(call, request, route) }
+            }
+        }
         if route.method.level > 0, group.protocolLevel < route.method.level {
             return call.fail(.unavailable, "not before all nodes of the cluster run version \(Version.text) or later")
         }
@@ -342,7 +358,10 @@ package final class Router {
     /// Takes forwarded calls away from a former leader.
     package func follow(leader: NodeID) { leaderChannels.follow(leader) }
 
-    package func close() { leaderChannels.close() }
+    package func close() {
+        answers.close()
+        leaderChannels.close()
+    }
 }
 
 extension Route {

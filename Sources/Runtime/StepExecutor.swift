@@ -39,16 +39,24 @@ package func waitingForRun<Output, Failure: Error>(
     return try await wait()
 }
 
+/// The body has not begun, because the node has no lease. That does not count as an attempt.
+struct AttemptPostponed: Error {
+    /// The pauses between the checks.
+    static let pace = RetryPolicy(initialBackoff: .milliseconds(50), backoffMax: .seconds(1))
+}
+
 extension RunExecution {
     /// Runs the body of a step where it belongs, and comes back to the run's own executor.
     func perform(
         _ body: @Sendable (StepToken) async throws -> Payload, _ token: StepToken, of name: String,
         on target: StepExecutor
     ) async throws -> Payload {
+        let admitsAttempt = runtime.admitsAttempt
+        guard admitsAttempt() else { throw AttemptPostponed() }
         if target == .threadPool, let threads = runtime.stepExecutor {
             let scope = StepScope(run: executor, executor: threads.asUnownedTaskExecutor())
             return try await StepScope.$current.withValue(scope) {
-                try await withTaskExecutorPreference(threads) { try await offLoop(body, token) }
+                try await withTaskExecutorPreference(threads) { try await offLoop(body, token, admitsAttempt) }
             }
         }
         executor.scheduler.begin(name, of: executor)
@@ -62,11 +70,12 @@ extension RunExecution {
 /// of `body`, the compiler leaves the move out.
 @concurrent
 private func offLoop(
-    _ body: @Sendable (StepToken) async throws -> Payload, _ token: StepToken
+    _ body: @Sendable (StepToken) async throws -> Payload, _ token: StepToken, _ admitsAttempt: @Sendable () -> Bool
 ) async throws -> Payload {
     withUnsafeCurrentTask { task in invariant(task != nil, "the body of a step runs in a task") }
     // It may have waited for a thread until its step had timed out and was undone, or until another node had the run.
     try Task.checkCancellation()
+    guard admitsAttempt() else { throw AttemptPostponed() }
     return try await body(token)
 }
 

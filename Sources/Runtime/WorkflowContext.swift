@@ -285,7 +285,8 @@ public class WorkflowContext: @unchecked Sendable {
         _ perform: (StepToken) async throws -> Payload
     ) async throws -> Outcome {
         var token = StepToken(keys: StepKeys(execution.run), position: position, epoch: execution.epoch, attempt: 1)
-        let beginning = execution.runtime.clock.now
+        var beginning = execution.runtime.clock.now
+        var postponedCount: UInt32 = 0
         execution.openBodyCount += 1
         var isReported = false
         defer {
@@ -299,6 +300,10 @@ public class WorkflowContext: @unchecked Sendable {
                 if value.data.count <= byteCountMax { return Outcome(value: value, attempt: token.attempt) }
                 return Outcome(
                     failure: tooLarge("result", value.data.count, byteCountMax), attempt: token.attempt)
+            } catch is AttemptPostponed {
+                postponedCount += 1
+                try await execution.delay(AttemptPostponed.pace.backoff(after: postponedCount))
+                if token.attempt == 1 { beginning = execution.runtime.clock.now }
             } catch {
                 guard execution.isRunning, !Task.isCancelled else { throw CancellationError() }
                 // What undoes something has no answers to give: it has to succeed.

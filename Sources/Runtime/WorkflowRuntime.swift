@@ -63,6 +63,8 @@ public final class WorkflowRuntime {
     public var onFull: (() -> Void)?
     /// Hears of calls of a context that did nothing, because they were made where they cannot be.
     public var onMisuse: ((RunID, String) -> Void)?
+    /// The lease check before each attempt of a step. It runs on the thread of the step's body.
+    package var admitsAttempt: @Sendable () -> Bool = { true }
     /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.
     var onRest: ((RunExecution) -> Void)?
     /// Executions that wait for other runs. They hold no place: those runs may need it.

@@ -10,6 +10,7 @@ import RaftoralStorage
 package final class EngineMachine: StateMachine {
     /// A snapshot replaces it.
     package private(set) var engine: ExecutionMachine
+    package private(set) var fence = FenceState()
     private var features: [any Feature] = []
     private let featureTypes: [any Feature.Type]
     private let limits: WorkflowLimits
@@ -49,6 +50,7 @@ package final class EngineMachine: StateMachine {
         let engine: ExecutionMachine
         var handOuts: [HandOut] = []
         var hasDeletedNamespaces = false
+        var fence = FenceState()
     }
 
     /// Runs that one fetch from the state store asks for.
@@ -62,7 +64,7 @@ package final class EngineMachine: StateMachine {
         let (limits, injectedBugs) = (configuration.limits.workflow, configuration.injectedBugs)
         let indexes = features.compactMap { $0.runIndex }
         let tables =
-            [EngineTables.tables, RunTables.tables(indexes: indexes), SwiftRunRows.backupViews]
+            [EngineTables.tables, FenceTable.tables, RunTables.tables(indexes: indexes), SwiftRunRows.backupViews]
             + features.map { $0.tables }
         var schema = StateSchema(version: EngineTables.schemaVersion, tables: tables)
         schema.migratedVersion = EngineTables.schemaVersionOfLevel7
@@ -87,6 +89,7 @@ package final class EngineMachine: StateMachine {
     // MARK: - Applying
 
     package func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) -> Bool {
+        if applyToFence(payload, entry) { return true }
         guard !awaitsFetch, !batches.isFull(engine) else { return false }
         let proposed = proposal.map { unsafeDowncast($0, to: ProposedCommand.self) }
         let hasWaited = waiting.first?.entry.index == entry.index
@@ -100,6 +103,18 @@ package final class EngineMachine: StateMachine {
         }
         if hasWaited { waiting.removeFirst() }
         apply(content, entry, proposed)
+        return true
+    }
+
+    /// Returns false if the entry is for the engine. A command after the stop has no effect, and its proposer gets no result.
+    private func applyToFence(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry) -> Bool {
+        var content = FenceEntry(payload)
+        let isStopped = fence.stop != nil && !injectedBugs.contains(.stopsOnlyOneNode)
+        guard content != nil || isStopped else { return false }
+        if isStopped { waiting = [] }
+        // The later incarnation may serve without a lease, and has had no reason to record that.
+        if case .renewal? = content, engine.proposals.isSuperseded(entry.origin) { content = nil }
+        if fence.apply(content, entry) { hasUrgentChange = true }
         return true
     }
 
@@ -134,7 +149,13 @@ package final class EngineMachine: StateMachine {
     package func replay(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, from database: StateDatabase?)
         throws(StorageError)
     {
-        guard let content = ProposedCommand.Content(payload) else { return }
+        try Self.check(level: engine.rules.level, at: entry.index)
+        // At a level that this program knows, running nodes skip the same unreadable entries.
+        guard !applyToFence(payload, entry), let content = ProposedCommand.Content(payload)
+        else { return }
+        if case .execution(.raiseLevel(let raise), _, _) = content {
+            try Self.check(level: raise.level, at: entry.index)
+        }
         while let database {
             var fetch = Fetch(group: engine.group, limits: limits)
             collectNeeds(of: content, at: entry.timeMilliseconds, &fetch.needs)
@@ -149,6 +170,12 @@ package final class EngineMachine: StateMachine {
         (effects, runtimeEffects) = (DoubleBuffer(), [])
     }
 
+    private static func check(level: UInt32, at index: LogIndex) throws(StorageError) {
+        guard level > Version.protocolLevel else { return }
+        throw .newerVersion(
+            file: "log entry \(index) (protocol level \(level))", found: level, known: Version.protocolLevel)
+    }
+
     private func collect(_ more: [ExecutionEffect]) {
         guard !more.isEmpty else { return }
         effects.append(contentsOf: more)
@@ -160,7 +187,9 @@ package final class EngineMachine: StateMachine {
     // MARK: - What entries need
 
     package func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {
-        guard let content = content(payload, proposal.map { unsafeDowncast($0, to: ProposedCommand.self) }) else {
+        guard FenceEntry(payload) == nil,
+            let content = content(payload, proposal.map { unsafeDowncast($0, to: ProposedCommand.self) })
+        else {
             return
         }
         waiting.append(WaitingEntry(entry: entry, content: content))
@@ -225,14 +254,18 @@ package final class EngineMachine: StateMachine {
         (engine.runCount + (engine.formerRuns?.runCount ?? 0), engine.variables.count)
     }
 
-    package var newestMilliseconds: Int64 { engine.newestMilliseconds }
+    package var newestMilliseconds: Int64 { max(engine.newestMilliseconds, fence.newestMilliseconds) }
     package var recognisedProposalCount: UInt64 { engine.recognisedProposalCount }
 
     package func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom) {
         engine.begin(level: level, requestKey: SipKey(low: random.next(), high: random.next()), at: milliseconds)
     }
 
-    package func didRewind(to index: LogIndex) { engine.rewoundIndex = index }
+    package func didRewind(to index: LogIndex) {
+        engine.rewoundIndex = index
+        // Only a batch that replaces the machine drops the table.
+        if !fence.isEmpty { (fence, mustReplaceStored) = (FenceState(), true) }
+    }
 
     // MARK: - Storing
 
@@ -242,6 +275,7 @@ package final class EngineMachine: StateMachine {
         if mustReplaceStored { batch.replacesMachine = true }
         (hasUrgentChange, mustReplaceStored) = (false, false)
         tables.fill(&batch, from: engine)
+        FenceTable.fill(&batch, from: fence)
         batches.fill(&batch, from: engine)
         for feature in features { feature.fill(&batch, from: engine) }
     }
@@ -260,6 +294,7 @@ package final class EngineMachine: StateMachine {
         var loaded = Loaded(engine: engine)
         if let stored {
             try EngineTables.load(stored, into: engine)
+            loaded.fence = try FenceTable.load(from: stored.database)
             loaded.handOuts = try HandOut.read(
                 since: engine.newestMilliseconds &- RecentTasks.keptMilliseconds,
                 of: engine.namespaces.all.map(\.number), in: stored.database)
@@ -273,6 +308,7 @@ package final class EngineMachine: StateMachine {
     package func take(_ prepared: PreparedState) {
         guard let loaded = prepared.content as? Loaded else { invariantBroken("it was prepared for this group") }
         (engine, handOuts, batches.hasMore) = (loaded.engine, loaded.handOuts, loaded.hasDeletedNamespaces)
+        fence = loaded.fence
         (waiting, awaitsFetch, anticipated, mustReplaceStored) = ([], false, Needs(), false)
         didReplaceEngine()
     }

@@ -144,7 +144,7 @@ package final class Workflows: GroupService {
             return call.respond(
                 MessageResponse(success: false, error: "there is no workflow group \(envelope.groupID) here"))
         }
-        execute(command, for: call) { result in
+        execute(command, for: router?.answers.guarding(call, acknowledges: true) ?? call) { result in
             guard case .refused(let refusal) = result else { return MessageResponse(success: true).encoded() }
             return MessageResponse(success: false, error: refusal.description).encoded()
         }

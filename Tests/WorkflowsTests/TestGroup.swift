@@ -195,6 +195,7 @@ final class TestGroup: Group {
     let leadingSince: Nanoseconds = 0
     let protocolLevel = Version.protocolLevel
     let takesCommands = true
+    let attempts: AttemptGate? = nil
     let diskProblem: String? = nil
     let members: [NodeID] = [1]
     let isRemoved = false

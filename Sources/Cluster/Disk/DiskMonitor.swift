@@ -208,7 +208,8 @@ final class DiskMonitor {
 
     /// Whether a command is accepted in spite of a `refusal`. A follower leaves the last word to its leader.
     func mayUseReserve(_ payload: ArraySlice<UInt8>, in group: RaftGroup) -> Bool {
-        !isExhausted && (VerifyMark(payload) != nil || group.machine.mayUseReserve(payload))
+        !isExhausted
+            && (VerifyMark(payload) != nil || FenceEntry(payload) != nil || group.machine.mayUseReserve(payload))
             && !group.injectedBugs.contains(.neverUsesReserve)
     }
 

@@ -16,8 +16,10 @@ package protocol Group: AnyObject {
     var appliedIndex: LogIndex { get }
     /// The highest level that all members of the cluster know.
     var protocolLevel: UInt32 { get }
-    /// False while a full disk keeps commands out.
+    /// False while a full disk or the fence keeps commands out.
     var takesCommands: Bool { get }
+    /// Nil for a group without a fence.
+    var attempts: AttemptGate? { get }
     /// What is wrong with this node's disk; nil when it is healthy.
     var diskProblem: String? { get }
     /// Of this node's proposals that are not applied yet.

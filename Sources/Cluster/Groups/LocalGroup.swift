@@ -10,6 +10,8 @@ final class LocalGroup: Group, RoutedGroup {
     private let disk: DiskMonitor
     private let time: ClusterTime
     let store: GroupStore?
+    /// The membership has none.
+    var fence: Fence?
 
     init(
         _ raft: RaftGroup, node: NodeContext, peers: PeerTable, disk: DiskMonitor, time: ClusterTime, store: GroupStore?
@@ -31,7 +33,8 @@ final class LocalGroup: Group, RoutedGroup {
     var milliseconds: Int64 { time.stampMilliseconds(for: raft) }
     var appliedIndex: LogIndex { raft.appliedIndex }
     var protocolLevel: UInt32 { peers.membership.state.protocolLevel }
-    var takesCommands: Bool { raft.damage == nil && disk.fullDisk(of: raft) == nil }
+    var takesCommands: Bool { raft.damage == nil && disk.fullDisk(of: raft) == nil && fence?.mayServe != false }
+    var attempts: AttemptGate? { fence?.attempts }
     var diskProblem: String? { disk.problem(node.clock.now) }
     var proposalCount: Int { raft.proposals.count }
     var members: [NodeID] { peers.membership.state.members.map(\.nodeID) }
@@ -77,6 +80,9 @@ final class LocalGroup: Group, RoutedGroup {
         if let refusal = disk.refusal(ofByteCount: byteCount, in: raft), !disk.mayUseReserve(payload[...], in: raft) {
             return refusal
         }
+        // These entries are few, and a busy node must keep its lease.
+        if FenceEntry(payload[...]) != nil { return nil }
+        if let problem = fence?.problem, VerifyMark(payload[...]) == nil { return .notConfirmed(problem) }
         guard raft.proposals.count < node.limits.node.pendingProposalCountMax,
             raft.proposals.byteCount + byteCount <= node.limits.node.pendingProposalByteCountMax
         else { return .overloaded("node \(node.id) has \(raft.proposals.count) commands waiting: try again later") }

@@ -20,12 +20,15 @@ package protocol StateMachine: AnyObject {
     func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?)
     /// This node has made the proposal. What it needs can be read while it is replicated.
     func anticipate(_ proposal: AnyObject)
-    /// Applies an entry for a node that is stopped, and reads what it needs from the store. Blocks.
+    /// Applies an entry for a node that is stopped, and reads what it needs from the store. Blocks. Refuses a protocol level
+    /// that this program does not know.
     func replay(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, from database: StateDatabase?) throws(StorageError)
     /// The newest time that an entry came with, as far as the state records it.
     var newestMilliseconds: Int64 { get }
     /// How far the sequences of a node's proposals may be ahead of one that is still to be recognised as a repetition.
     var recognisedProposalCount: UInt64 { get }
+    /// The machine of the archived group applies each `FenceEntry` to this, and stores it. `didRewind` clears it.
+    var fence: FenceState { get }
     /// The next batch is not to wait for more changes.
     var wantsStoring: Bool { get }
     /// Adds what has changed since the last batch; everything, if the batch replaces the machine or the store has nothing yet.
@@ -70,6 +73,7 @@ extension StateMachine {
     package func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {}
     package func anticipate(_ proposal: AnyObject) {}
     package func didStore() {}
+    package var fence: FenceState { FenceState() }
     package func didRewind(to index: LogIndex) {}
     /// The membership is small, and a node with a larger disk has to be able to join.
     package func mayUseReserve(_ payload: ArraySlice<UInt8>) -> Bool { true }
@@ -86,9 +90,9 @@ extension StateMachine {
         invariant(apply(payload, entry, proposal: nil), "the machine has all its state in memory")
     }
 
-    /// Entries that Raft appends have no envelope, and change nothing.
+    /// Entries that Raft appends have no envelope, and change nothing. Nor does a `VerifyMark`.
     package func replay(_ data: [UInt8], at index: LogIndex, from database: StateDatabase?) throws(StorageError) {
-        guard let envelope = try? ProposalEnvelope(decoding: data) else { return }
+        guard let envelope = try? ProposalEnvelope(decoding: data), VerifyMark(envelope.payload) == nil else { return }
         let entry = AppliedEntry(index: index, timeMilliseconds: envelope.timeMilliseconds, origin: envelope.origin)
         try replay(envelope.payload, entry, from: database)
     }

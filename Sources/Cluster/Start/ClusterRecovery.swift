@@ -152,6 +152,10 @@ public final class ClusterRecovery {
                 try recovered.take(snapshot)
             }
             try recovered.apply(logs[group] ?? RecoveredGroup(), limits.raft, from: stored?.database)
+            // The membership comes first. Entries of a higher level would be skipped as unreadable.
+            guard membership.state.protocolLevel <= Version.protocolLevel else {
+                throw .protocolTooOld(known: Version.protocolLevel, needed: membership.state.protocolLevel)
+            }
             found.append(recovered)
         }
         return found

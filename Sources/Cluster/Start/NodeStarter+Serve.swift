@@ -79,7 +79,8 @@ extension NodeStarter {
         let isNew = members != nil
         await cluster.wait(until: patience) {
             // The first node of a cluster has nothing to catch up with: it passes health checks once it has started.
-            if members == 1 { return cluster.readiness.isReady }
+            // Its lease may take as long as the archive is down.
+            if members == 1 { return cluster.readiness.reasonsBesideFence.isEmpty }
             return !isNew || cluster.groups.allSatisfy { $0.leader != .none && $0.appliedIndex > 0 }
         }
         // Its disk may have failed, or the cluster removed it, before anybody could be told.

@@ -23,6 +23,11 @@ public struct AppliedProposals: Equatable {
         }
     }
 
+    /// Whether a later incarnation of the proposer has had a command applied.
+    package func isSuperseded(_ id: ProposalID) -> Bool {
+        windows[id.node].map { $0.incarnation > id.incarnation } ?? false
+    }
+
     /// The encoded window of each node, in order.
     public var stored: [(node: NodeID, window: [UInt8])] {
         windows.keys.ordered().map { node in

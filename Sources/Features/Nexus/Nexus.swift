@@ -33,7 +33,7 @@ package final class Nexus: Feature {
     package static func start(in workflows: Workflows, _ router: Router) {
         EndpointCalls(workflows: workflows).register(on: router)
         OperationCalls(workflows: workflows).register(on: router)
-        let (queues, urls) = (NexusQueues(workflows.dispatcher), URLCarrier(workflows.node))
+        let (queues, urls) = (NexusQueues(workflows.dispatcher), URLCarrier(workflows.node, workflows.group.attempts))
         workflows.nexusQueues = queues
         workflows.add(NexusDispatcher(workflows, queues, urls, SystemCalls(router: router)))
         workflows.add(urls)

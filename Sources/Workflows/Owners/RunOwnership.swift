@@ -50,6 +50,7 @@ final class RunOwnership {
         func logger(_ message: StaticString) -> (RunID, String) -> Void {
             { run, reason in machine.run(run).map { node.log(.warning, message, of: $0, ["reason": "\(reason)"]) } }
         }
+        if let attempts = group.attempts { runtime.admitsAttempt = { attempts.admitsAttempt() } }
         runtime.onMessage = logger("a run does not advance")
         runtime.onMisuse = logger("a call of a workflow did nothing")
         runtime.onPark = { id in

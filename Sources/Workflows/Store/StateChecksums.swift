@@ -17,7 +17,8 @@ struct StateChecksums: Sendable {
     private static let tables = [
         "engine", "namespaces WHERE record IS NOT NULL", "variables", "reset_pieces", "nexus_endpoints", "nexus_key",
         "batch_jobs", "deployments", "version_counts", "schedules", "schedule_definitions", "schedule_outcomes",
-        "time_zones", "slot_counts WHERE namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL)",
+        "fence", "time_zones",
+        "slot_counts WHERE namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL)",
     ]
 
     private let after: LogIndex

@@ -56,8 +56,10 @@ struct NexusRoutes {
         for exchange: HTTPExchange, _ look: @escaping (ExecutionMachine) -> Found?, _ body: @escaping (Found?) -> Void
     ) {
         if let found = look(workflows.engine) { return body(found) }
-        workflows.group.readBarrier { result in
+        workflows.group.readBarrier { [answers = router.answers] result in
             if case .failure(let error) = result { return exchange.fail(error.status) }
+            // A standby that has taken over may have it.
+            if let problem = answers.lease?.problem { return exchange.fail(GRPCStatus(.unavailable, problem)) }
             body(look(workflows.engine))
         }
     }
@@ -106,13 +108,16 @@ struct NexusRoutes {
     }
 
     private func propose(_ completion: ExecutionCommand.CompleteOperation, for exchange: HTTPExchange) {
-        workflows.group.propose(.completeOperation(completion)) { result in
-            switch result {
-            case .success(.refused(.notFound(let reason))): exchange.fail("NOT_FOUND", reason)
-            case .success(.refused(.invalid(let reason))): exchange.fail("BAD_REQUEST", reason)
-            case .success(.refused): exchange.fail("UNAVAILABLE", "the result cannot be stored now: send it again")
-            case .success: exchange.answer(200)
-            case .failure(let error): exchange.fail(error.status)
+        workflows.group.propose(.completeOperation(completion)) { [answers = router.answers] result in
+            if case .failure(let error) = result { return exchange.fail(error.status) }
+            answers.pass(isAcknowledgement: true) { refusal in
+                if let refusal { return exchange.fail(refusal) }
+                switch result {
+                case .success(.refused(.notFound(let reason))): exchange.fail("NOT_FOUND", reason)
+                case .success(.refused(.invalid(let reason))): exchange.fail("BAD_REQUEST", reason)
+                case .success(.refused): exchange.fail("UNAVAILABLE", "the result cannot be stored now: send it again")
+                default: exchange.answer(200)
+                }
             }
         }
     }

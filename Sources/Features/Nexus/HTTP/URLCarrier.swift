@@ -10,11 +10,12 @@ final class URLCarrier: GroupService {
     private enum Ending: String, CaseIterable { case succeeded, retried, failed }
 
     private let node: NodeContext
+    private let gate: AttemptGate?
     private let line = CallLine()
     private var wake: (any ScheduledTimer)?
     private var counts: [NexusCall.Kind: [Ending: UInt64]] = [:]
 
-    init(_ node: NodeContext) { self.node = node }
+    init(_ node: NodeContext, _ gate: AttemptGate?) { (self.node, self.gate) = (node, gate) }
 
     func carry(_ attempt: NexusAttempt) {
         guard case .external(let target)? = attempt.target else { return }
@@ -22,7 +23,7 @@ final class URLCarrier: GroupService {
         sendSoon()
     }
 
-    /// Calls become slow with time, which makes room for others.
+    /// Calls become slow with time, which makes room for others. The lease may have returned, too.
     func reconcile(now: Nanoseconds) { sendNext() }
 
     /// Attempts come by the thousand from the store. They share one search of the line, and take their turns from the first call on.
@@ -35,7 +36,7 @@ final class URLCarrier: GroupService {
     }
 
     private func sendNext() {
-        while node.phase != .stopped, let slot = line.next(now: node.clock.now) {
+        while node.phase != .stopped, gate?.isOpen != false, let slot = line.next(now: node.clock.now) {
             slot.attempt.take { [self] task in
                 if let task { send(task, in: slot) } else { line.end(slot, isTimedOut: nil) }
                 sendSoon()
@@ -46,6 +47,12 @@ final class URLCarrier: GroupService {
     /// The slot is free once the outcome is in the log, so the limits also bound the responses in memory.
     private func send(_ task: NexusTask, in slot: CallLine.Call) {
         guard case .external(let target)? = slot.attempt.target else { return line.end(slot, isTimedOut: nil) }
+        // The lease may have ended while the task was loaded.
+        guard gate?.admitsAttempt() != false else {
+            line.end(slot, isTimedOut: nil)
+            slot.attempt.putBack()
+            return carry(slot.attempt)
+        }
         let kind = NexusCall.Kind(task)
         var isTimedOut: Bool?
         let finish = { [self] (outcome: NexusOutcome) in

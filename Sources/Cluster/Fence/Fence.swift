@@ -1,0 +1,147 @@
+import RaftoralBase
+import RaftoralRouter
+import RaftoralTelemetry
+
+/// Decides whether this node may serve, so that it never does while a promoted standby does. `FenceKeeper` proposes the entries
+/// that this depends on. Confined to the loop.
+package final class Fence: Lease {
+    let attempts: AttemptGate
+    var renewals: LeaseRenewals
+    /// The node has once had all that was committed. Until then, its state may lack a bound or a stop.
+    var hasCaughtUp = false
+    /// `StopCluster` was called here.
+    var wasAskedToStop = false
+    /// The cluster that the seal names, if this node has met one.
+    private(set) var successor: String?
+    private let node: NodeContext
+    private let group: RaftGroup
+    private let membership: MembershipMachine
+    /// The end of the lease by `continuousNow`; `.max` for a node that needs none.
+    private var end = Nanoseconds.max
+    private var stoppedAt: Nanoseconds?
+    private var archivedIndex: LogIndex = 0
+    private let startedAt: Nanoseconds
+    private var wasHeld = false
+    private var lossCount: UInt64 = 0
+
+    init(node: NodeContext, group: RaftGroup, membership: MembershipMachine) {
+        (self.node, self.group, self.membership) = (node, group, membership)
+        attempts = AttemptGate(node)
+        renewals = LeaseRenewals(boundMilliseconds: node.configuration.archive?.lagMillisecondsMax)
+        startedAt = node.clock.now
+        follow()
+    }
+
+    var state: FenceState { group.machine.fence }
+    /// All members can apply a `FenceEntry`.
+    var isSupported: Bool { membership.state.protocolLevel >= Version.correctionsLevel }
+
+    // MARK: - For the archive
+
+    /// The bound for the header of an object whose last entry this node has applied. Nil: a node may serve without a lease.
+    package var boundMilliseconds: UInt64? { state.boundMilliseconds(members: group.members) }
+
+    package var stopIndex: LogIndex? { state.stop?.index }
+
+    /// Stops this node at once, and the other ones by an entry. Precondition: the seal has passed the floor check.
+    package func didMeetSeal(successor: String) {
+        self.successor = shortened(successor)
+        follow()
+    }
+
+    // MARK: - Following the group
+
+    /// Call it when the state or the archived index may have changed, before anything acts on the change.
+    func follow() {
+        let (state, bugs) = (state, group.injectedBugs)
+        if bugs.contains(.leasesByArchivedIndex), node.archive.index > archivedIndex {
+            renewals.didApply(at: 0, proposedAt: node.clock.continuousNow)
+        }
+        archivedIndex = node.archive.index
+        renewals.didArchive(through: archivedIndex)
+        if successor != nil || state.stop?.successor.isEmpty == false {
+            end = 0
+        } else {
+            end = renewals.boundMilliseconds != nil ? renewals.end : state.letsServeWithoutLease(node.id) ? .max : 0
+        }
+        let obeysStop = state.stop != nil && (wasAskedToStop || !bugs.contains(.stopsOnlyOneNode))
+        if stoppedAt == nil, successor != nil || obeysStop {
+            stoppedAt = node.clock.continuousNow
+            node.log(.warning, "the cluster has stopped", ["reason": "\(problem ?? "")"])
+        }
+        attempts.open(until: isStopped ? 0 : bugs.contains(.attemptsWithoutLease) ? .max : end)
+    }
+
+    /// Logs the loss and the return of the lease.
+    func watch() {
+        guard renewals.boundMilliseconds != nil, !isStopped, isHeld != wasHeld else { return }
+        wasHeld.toggle()
+        if wasHeld { return node.log(lossCount > 0 ? .notice : .info, "the node has its lease") }
+        lossCount += 1
+        node.log(.warning, "the node has lost its lease, and refuses calls", ["reason": "\(problem ?? "")"])
+    }
+
+    // MARK: - Checks
+
+    private var isHeld: Bool { end == .max || node.clock.continuousNow < end }
+    var mayServe: Bool { !isStopped && isHeld }
+
+    package var isStopped: Bool { stoppedAt != nil }
+    package var isInForce: Bool { !hasCaughtUp || node.configuration.archive != nil || !state.isEmpty }
+
+    /// The cluster has stopped, and the answers to the commands before the stop have had their time to leave.
+    var isClosed: Bool {
+        guard let stoppedAt else { return false }
+        return end == 0 || node.clock.continuousNow >= stoppedAt + .milliseconds(node.limits.node.farewellMilliseconds)
+    }
+
+    package var expectedUntil: Nanoseconds {
+        isStopped || renewals.end > 0 ? 0 : startedAt + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+    }
+
+    package func admitsAnswer(isAcknowledgement: Bool) -> Bool {
+        // The new cluster has every entry before the stop. Without its answer, a task would wait there for its timeout.
+        if isStopped, !isAcknowledgement || isClosed { return false }
+        guard isHeld || group.injectedBugs.contains(.answersWithoutLease) else { return false }
+        group.observer?.passedLeaseCheck(node: node.id)
+        return true
+    }
+
+    package var problem: String? {
+        if mayServe { return nil }
+        if isStopped {
+            let name = successor ?? state.stop?.successor ?? ""
+            let cause = name.isEmpty ? "for a switch to its standby" : "because its standby has become cluster \(name)"
+            return "this cluster has stopped \(cause): send clients and workers to the new cluster"
+        }
+        guard let bound = renewals.boundMilliseconds else { return problemWithoutBound }
+        let start = "node \(node.id) has no lease, because"
+        if group.leader == .none { return "\(start) group \(group.id) has no leader: start a majority of the nodes" }
+        guard isSupported else {
+            return "\(start) --archive-lag-max needs version \(Version.text) on all nodes: upgrade them first"
+        }
+        return
+            "\(start) none of its renewals of the last \(bound) ms is archived (--archive-lag-max): `raftoral status` "
+            + "shows the archive's problem. To serve without the bound, restart the nodes without --archive-lag-max"
+    }
+
+    private var problemWithoutBound: String {
+        let start = "node \(node.id) runs without --archive-lag-max, but a standby may still rely on that bound"
+        guard case .lifted(let index) = state.phase else { return "\(start): wait until the log records the change" }
+        return
+            "\(start): it serves once a leader with --archive has archived entry \(index). If the archive is gone for "
+            + "good, make sure that no standby is or will be promoted, and restart the nodes without --archive and with "
+            + "--abandon-archive \(index)"
+    }
+
+    func collect(into exposition: inout Exposition, heldAnswerCount: Int) {
+        exposition.gauge("raftoral_cluster_stopped", "1: the cluster has stopped in favor of its standby.", isStopped)
+        exposition.gauge("raftoral_lease_held", "1: this node has its lease, or needs none.", mayServe)
+        exposition.counter("raftoral_lease_losses_total", "How often this node's lease has run out.", lossCount)
+        exposition.gauge("raftoral_lease_held_answers", "Answers that wait for the lease.", heldAnswerCount)
+        let remaining = end == .max || isStopped ? 0 : end - min(end, node.clock.continuousNow)
+        exposition.gauge(
+            "raftoral_lease_remaining_seconds", "Time until this node's lease ends; 0 without a lease.",
+            Double(remaining) / 1e9)
+    }
+}

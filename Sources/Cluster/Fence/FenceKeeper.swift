@@ -1,0 +1,121 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRouter
+
+/// Proposes the entries of the fence. It compares states with each tick, so an entry that was lost is proposed again.
+final class FenceKeeper {
+    private let fence: Fence
+    private let group: LocalGroup
+    private let node: NodeContext
+    /// When the last renewal was proposed, by `continuousNow`; nil if it has failed.
+    private var renewedAt: Nanoseconds?
+    private var retryAt: Nanoseconds = 0
+    /// An entry other than a periodic renewal is under way.
+    private var isProposing = false
+    /// The last renewal of a former member, and when this node first saw it.
+    private var former: (record: FenceState.Record, since: Nanoseconds)?
+
+    init(_ fence: Fence, _ group: LocalGroup) { (self.fence, self.group, node) = (fence, group, group.node) }
+
+    func tick() {
+        let state = fence.state
+        guard node.configuration.archive != nil || !state.isEmpty, fence.isSupported, group.leader != .none,
+            state.stop == nil, node.clock.now >= retryAt
+        else { return }
+        if let successor = fence.successor { return proposeAlone(.stop(successor: successor)) }
+        if fence.renewals.boundMilliseconds != nil || group.isLeader && node.configuration.archive != nil { renew() }
+        liftBound(state)
+        if group.isLeader { releaseFormerMember(state) }
+    }
+
+    /// A renewal does not wait for the one before it, which may be lost and is repeated only after seconds.
+    private func renew() {
+        let (now, bound, bugs) = (node.clock.continuousNow, fence.renewals.boundMilliseconds, group.raft.injectedBugs)
+        let interval = bugs.contains(.renewsLate) ? .milliseconds(bound ?? 8_000) / 4 * 5 : fence.renewals.interval
+        // The next tick would be too late.
+        if let renewedAt, now + .milliseconds(node.limits.raft.tickMilliseconds) < renewedAt + interval { return }
+        if bugs.contains(.renewsOnlyWithLease), fence.renewals.end > 0, !fence.mayServe { return }
+        renewedAt = now
+        propose(.renewal(boundMilliseconds: bound, members: bound == nil ? [] : group.raft.members)) { [self] in
+            if !$0, renewedAt == now { renewedAt = nil }
+            // The state ignores a renewal after the stop, and one from a copy of this node that another has replaced.
+            guard $0, fence.stopIndex == nil, let record = fence.state[node.id], record.incarnation == node.incarnation
+            else { return }
+            fence.renewals.didApply(at: record.index, proposedAt: now)
+            fence.follow()
+        }
+    }
+
+    /// A node without a bound records that. Whichever node then sees that entry archived lets it serve.
+    private func liftBound(_ state: FenceState) {
+        if fence.renewals.boundMilliseconds == nil, state.phase == .bounded || state[node.id]?.boundMilliseconds != nil
+        {
+            return proposeAlone(.renewal(boundMilliseconds: nil, members: []))
+        }
+        guard case .lifted(let index) = state.phase else { return }
+        let isAbandoned = node.configuration.abandonedArchiveIndex == index.rawValue
+        if node.archive.index >= index || isAbandoned { proposeAlone(.unbind(lift: index)) }
+    }
+
+    /// The member proposed its renewal before this node saw it, so its lease ends within the bound. A tenth allows for drift.
+    private func releaseFormerMember(_ state: FenceState) {
+        let (members, now) = (group.raft.members, node.clock.continuousNow)
+        let records = state.records.filter { !members.contains($0.node) }
+        guard let record = records.min(by: { $0.boundMilliseconds ?? 0 < $1.boundMilliseconds ?? 0 }) else { return }
+        if former?.record != record { former = (record, now) }
+        guard let since = former?.since, now >= since + .milliseconds(record.boundMilliseconds ?? 0) / 10 * 11 else {
+            return
+        }
+        proposeAlone(.release(record.node, renewal: record.index))
+    }
+
+    private func proposeAlone(_ entry: FenceEntry) {
+        guard !isProposing else { return }
+        isProposing = true
+        propose(entry) { [self] _ in isProposing = false }
+    }
+
+    private func propose(_ entry: FenceEntry, completion: @escaping (_ isApplied: Bool) -> Void) {
+        group.propose(entry.encoded, nil, byteCountMax: .max) { [self] result in
+            let isApplied = (try? result.get()) != nil
+            if !isApplied { retryAt = node.clock.now + .milliseconds(node.limits.node.reconcileMilliseconds) }
+            completion(isApplied)
+        }
+    }
+
+    // MARK: - A planned switch
+
+    func register(on router: Router) {
+        router.serve { [self] (call, request: StopClusterRequest) in stop(call, request) }
+    }
+
+    private func stop(_ call: any ServiceCall, _ request: StopClusterRequest) {
+        guard request.clusterID == node.clusterID else {
+            return call.fail(
+                .failedPrecondition,
+                "node \(node.id) belongs to cluster \(node.clusterID), not to '\(shortened(request.clusterID))': "
+                    + "nothing was stopped; give the address of a node of the archived cluster")
+        }
+        if let index = fence.stopIndex {
+            return call.respond(StopClusterResponse(index: index, clusterID: node.clusterID))
+        }
+        guard node.configuration.archive != nil else {
+            return call.fail(
+                .failedPrecondition,
+                "node \(node.id) has no archive, so no standby could continue: start all nodes with --archive first")
+        }
+        // The limits of proposals do not hold for the fence's entries, so callers share one.
+        guard !isProposing else {
+            let deadline = node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+            let obstacle = { [self] in isProposing ? "the group does not commit entries: try again" : nil }
+            return call.hold(while: obstacle, until: deadline, node.clock) { [self] in
+                if !call.isCancelled { stop(call, request) }
+            }
+        }
+        (isProposing, fence.wasAskedToStop) = (true, true)
+        group.propose(FenceEntry.stop(successor: "").encoded, nil, byteCountMax: .max) { [self] result in
+            isProposing = false
+            if case .failure(let error) = result { call.fail(error) } else { stop(call, request) }
+        }
+    }
+}

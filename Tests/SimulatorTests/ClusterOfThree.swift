@@ -17,6 +17,7 @@ class ClusterOfThree: XCTestCase {
     /// What all machines know.
     var registry: WorkflowRegistry { WorkflowRegistry() }
     var limits: Limits { TestMachine.limits }
+    var archive: ArchiveConfiguration? { nil }
     var protocolLevel: UInt32 { Version.protocolLevel }
 
     override func setUp() {
@@ -24,6 +25,7 @@ class ClusterOfThree: XCTestCase {
             let machine = TestMachine(disk: FaultDisk(seed: 3), network: network, host: host)
             machine.registry = registry
             machine.limits = limits
+            machine.archive = archive
             machine.protocolLevel = protocolLevel
             let started = machine.start(peers: machines.first.map { [$0.address] } ?? [])
             guard case .success = started else { return XCTFail(machine.outcomeText) }

@@ -40,6 +40,8 @@ final class TestMachine {
     /// Of the node, when it starts.
     var limits = TestMachine.limits
     var repairsFromPeers = false
+    var archive: ArchiveConfiguration?
+    var abandonedArchiveIndex: UInt64?
     var protocolLevel = Version.protocolLevel
 
     /// The workflows that the node knows.
@@ -176,6 +178,7 @@ final class TestMachine {
             address: address, dataDirectory: "/data", bootstrap: peers.isEmpty, peers: peers,
             discoveryTimeoutSeconds: 10, hostName: loop.host, limits: limits)
         configuration.repairsFromPeers = repairsFromPeers
+        (configuration.archive, configuration.abandonedArchiveIndex) = (archive, abandonedArchiveIndex)
         configuration.protocolLevel = protocolLevel
         let bound = LoopBound((test: self, environment: environment, registry: registry), to: loop)
         loop.start {

@@ -1,0 +1,56 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralStorage
+import XCTest
+
+@testable import RaftoralCluster
+@testable import RaftoralEngine
+@testable import RaftoralWorkflows
+
+final class FenceMachineTests: XCTestCase {
+    private var index: LogIndex = 0
+
+    private func replay(_ payload: [UInt8], in group: TestGroup, incarnation: Incarnation = 1) throws(StorageError) {
+        index = index + 1
+        let origin = ProposalID(node: 1, incarnation: incarnation, sequence: index.rawValue)
+        try group.machine.replay(ProposalEnvelope.encode(payload: payload, origin: origin), at: index, from: nil)
+    }
+
+    private func put(_ key: String) -> [UInt8] { Command.variablePut(.init(key: key, value: [1])).encoded() }
+
+    func testAStopIsReplayedAndStoredUntilARewind() throws {
+        let group = try makeGroup()
+        for payload in [put("a"), FenceEntry.stop(successor: "").encoded, put("b")] { try replay(payload, in: group) }
+        XCTAssertTrue(group.machine.wantsStoring)
+        group.save()
+        try group.restart()
+        XCTAssertEqual(group.machine.fence.stop?.index, 2)
+        XCTAssertEqual(group.engine.variables.count, 1)
+        group.machine.didRewind(to: 4)
+        group.save()
+        try group.restart()
+        XCTAssertEqual(group.machine.fence, FenceState())
+        try replay(put("c"), in: group)
+        XCTAssertEqual(group.engine.variables.count, 2)
+    }
+
+    func testARenewalIsIgnoredOnceALaterIncarnationHasServed() throws {
+        let group = try makeGroup()
+        try replay(put("a"), in: group, incarnation: 2)
+        try replay(FenceEntry.renewal(boundMilliseconds: 4_000, members: [1]).encoded, in: group)
+        XCTAssertNil(group.machine.fence.boundMilliseconds(members: [1]))
+    }
+
+    func testAReplaySkipsWhatNodesSkipAndRefusesAHigherLevel() throws {
+        let group = try makeGroup()
+        for payload in [VerifyMark(id: 1, after: 0).encoded, [0xFF], [1, 99]] { try replay(payload, in: group) }
+        let level = Version.protocolLevel + 1
+        let raise = Command.execution(.init(command: ExecutionCommand.raiseLevel(.init(level: level)).encoded()))
+        XCTAssertThrowsError(try replay(raise.encoded(), in: group)) {
+            XCTAssertTrue("\($0)".hasPrefix("log entry 4 (protocol level \(level))"), "\($0)")
+        }
+        group.engine.rules = Rules(level: level)
+        XCTAssertThrowsError(try replay([0xFF], in: group))
+    }
+}

@@ -31,6 +31,12 @@ struct ArchiveOptions: ParsableArguments {
             valueName: "time"), transform: TimeSpan.argument)
     var archiveLagMax: TimeSpan?
 
+    @Option(
+        help: ArgumentHelp(
+            "Serve although an archive with a lag bound is gone for good. The node's refusals name the index. "
+                + "No standby of that archive may be promoted.", valueName: "index"))
+    var abandonArchive: UInt64?
+
     func validate() throws {
         if archive == nil, archiveKeyFile != nil || archivePlain || archiveKeep != nil || archiveLagMax != nil {
             throw ValidationError("The flags of an archive need --archive: give s3://BUCKET/PREFIX or a folder.")

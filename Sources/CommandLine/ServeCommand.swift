@@ -105,6 +105,7 @@ struct ServeCommand: ParsableCommand {
         configuration.clientAddress = clientAddress
         configuration.repairsFromPeers = repairFromPeers
         configuration.archive = archiving.configuration
+        configuration.abandonedArchiveIndex = archiving.abandonArchive
         http.apply(to: &configuration)
         outside.apply(to: &configuration)
         resources.apply(to: &configuration.limits)

@@ -29,7 +29,9 @@ package final class Archiver: GroupService {
         let chain = ArchiveChain(store, clusterID: node.clusterID, keys: keys, work: node.environment.work, bugs: bugs)
         let archiver = Archiver(cluster, chain)
         archiver.log.isProbed = isProbed
-        node.archive.problems = { [weak archiver] in archiver?.problems ?? [] }
+        node.archive.problems = { [weak archiver, others = node.archive.problems] in
+            others() + (archiver?.problems ?? [])
+        }
         cluster.add(archiver)
         return archiver
     }
@@ -46,6 +48,8 @@ package final class Archiver: GroupService {
         logJob = Job(node, every: interval, failing: "cannot upload entries to the archive")
         imageJob = Job(node, every: interval, failing: "cannot upload an image to the archive")
         pruneJob = Job(node, every: configuration.pace.pruneMilliseconds, failing: "cannot prune the archive")
+        log.boundMilliseconds = { [fence = cluster.fence] in fence.boundMilliseconds }
+        log.onSeal = cluster.fence.didMeetSeal
         log.onImageWanted = { [imageJob] in imageJob.hurry() }
         images.onUploaded = { [logJob, pruneJob] in
             logJob.hurry()

@@ -121,7 +121,7 @@ package final class Fence: Lease {
             return "\(start) --archive-lag-max needs version \(Version.text) on all nodes: upgrade them first"
         }
         return
-            "\(start) none of its renewals of the last \(bound) ms is archived (--archive-lag-max): `raftoral status` "
+            "\(start) none of its renewals of the last \(bound) ms is archived (--archive-lag-max): 'raftoral status' "
             + "shows the archive's problem. To serve without the bound, restart the nodes without --archive-lag-max"
     }
 

@@ -33,7 +33,7 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
     "Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows DequeModule",
     "Node":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Model Runtime Engine Cluster Archive Workflows Features Legacy Logging Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Cluster Archive Workflows Features Legacy Logging Glibc",
     "Raftoral":
         "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "Testing": "Storage Reactor Cluster Raftoral Logging",

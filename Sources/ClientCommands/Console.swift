@@ -27,7 +27,7 @@ package enum Console {
     }
 
     /// Why a command failed. What users and workflows say may be in it.
-    static func fail(_ text: String) { error("✗ \(text.escapingControls(keeping: ["\n"]))") }
+    package static func fail(_ text: String) { error("✗ \(text.escapingControls(keeping: ["\n"]))") }
 
     /// A line of which others decide how many there are.
     package static func log(_ line: String) { write(line, to: STDERR_FILENO, as: .log) }
@@ -77,12 +77,12 @@ package enum Console {
     }
 
     /// What a command that changes something says in the end.
-    static func answer(_ format: OutputFormat, _ view: some Encodable, _ line: String) {
+    package static func answer(_ format: OutputFormat, _ view: some Encodable, _ line: String) {
         if format == .json { json(view) } else { show(line) }
     }
 
     /// Columns as wide as their widest cell, two spaces apart.
-    static func table(_ header: [String], _ rows: [[String]]) {
+    package static func table(_ header: [String], _ rows: [[String]]) {
         let all = [header] + rows.map { row in row.map { $0.escapingControls() } }
         let widths = header.indices.map { column in all.map { $0[column].count }.max() ?? 0 }
         for row in all {

@@ -80,7 +80,7 @@ struct RaftoralCommand: ParsableCommand {
             EndpointCommand.self, OperationCommand.self, WebhookCommand.self,
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
-            UICommand.self,
+            UICommand.self, ArchiveCommand.self,
         ],
         defaultSubcommand: ServeCommand.self)
 }

@@ -63,6 +63,8 @@ def test_the_page_has_each_flag_of_each_command(help_of):
         shown = documented(" ".join(("raftoral", *command)))
         if "--token-file" in flags:
             shown = documented(COMMON) | shown
+        if command[0] == "archive":
+            shown = documented("Flags of all archive commands") | shown
         # Every command has these two. Only a start of a workflow has a --version with a default.
         expected = {flag: default for flag, default in flags.items() if flag not in ("-h", "--help", "--version") or default}
         assert shown.keys() == expected.keys(), command

@@ -1,0 +1,100 @@
+import RaftoralBase
+
+/// What a chain can restore. It reads the last object, the gaps and the manifests, so it does not notice a bad object between them.
+package struct ArchiveSurvey {
+    // The estimate assumes these rates. They are cautious for a bucket in the same region.
+    private static let imageBytesPerSecond = 50e6
+    private static let logBytesPerSecond = 20e6
+    private static let entriesPerSecond = 20e3
+    private static let objectsPerSecond = 200.0
+
+    /// Of the last object, which may be a seal.
+    package let end: ObjectHeader
+    /// Oldest first. A chain begins with a gap, unless that is pruned.
+    package private(set) var gaps: [ObjectHeader] = []
+    /// The images that count, oldest first.
+    package private(set) var images: [ImageName] = []
+    private let chain: ArchiveChain
+
+    package init(_ chain: ArchiveChain) async throws(ArchiveError) {
+        guard let end = try await chain.end() else { throw chain.lack(of: 1) }
+        (self.chain, self.end) = (chain, end)
+        var floor = try await chain.floor()
+        var name = end.kind == .gap ? end.first : end.previousGap
+        while name >= floor {
+            let gap = try await chain.header(name)
+            floor = try await chain.floor()
+            guard name >= floor else { break }
+            guard let gap else { throw .missing(object: chain.describe(log: name)) }
+            gaps.insert(gap, at: 0)
+            name = gap.previousGap
+        }
+        // A replay cannot continue from an image within a gap.
+        images = try await ArchiveImages(chain).complete().filter { [gaps] image in
+            image.index >= floor && image.index <= end.last
+                && !gaps.contains { $0.first <= image.index && image.index < $0.last }
+        }
+    }
+
+    /// Every state within a range can be restored.
+    package var ranges: [(first: ArchivePoint, last: ArchivePoint)] {
+        zip([nil] + gaps.map(Optional.some), gaps.map(\.beforeGap) + [end.end]).compactMap { gap, last in
+            if let gap, gap.image.map(images.contains) ?? true { return (gap.end, last) }
+            let image = images.first { $0.index >= gap?.last ?? 0 && $0.index <= last.index }
+            return image.map { ($0.point, last) }
+        }
+    }
+
+    /// Refuses a target that a replay would refuse only after all its work.
+    package func check(_ target: ReplayTarget) throws(ArchiveError) {
+        guard target != .end, let oldest = ranges.first?.first, target.includes(oldest) else { return }
+        func isAfter(_ point: ArchivePoint) -> Bool { target.includes(point) && !target.isAt(point) }
+        if let gap = gaps.first(where: { isAfter($0.beforeGap) && !target.includes($0.end) }) {
+            throw .inGap(target, gap)
+        }
+        if isAfter(end.end) { throw .tooLate(target, after: end.end) }
+    }
+
+    /// Estimates how long the extraction of the newest state takes. Nil: the chain has no image of its own.
+    package func restoreSeconds() async throws(ArchiveError) -> Int64? {
+        guard let image = images.last, let chained = try await ArchiveImages(chain).locate(image),
+            let covering = try await chain.header(chained.logName)
+        else { return nil }
+        let imageByteCount = Double(try await ArchiveImages(chain).manifest(of: image).imageByteCount)
+        let logByteCount = max(0, Double(end.logByteCount) - Double(covering.logByteCount))
+        let entryCount = Double(end.last.rawValue - image.index.rawValue)
+        let objectCount = min(entryCount, Double(end.lastMilliseconds - image.milliseconds) / 1_000)
+        let replay = entryCount / Self.entriesPerSecond + logByteCount / Self.logBytesPerSecond
+        return 1 + Int64(imageByteCount / Self.imageBytesPerSecond + max(replay, objectCount / Self.objectsPerSecond))
+    }
+}
+
+extension ArchiveChain {
+    /// Without an id, this is the chain of the only cluster in the store that has no successor there.
+    package static func choose(_ clusterID: String?, in store: any ObjectStore, keys: ArchiveKeys, work: any Work)
+        async throws(ArchiveError) -> ArchiveChain
+    {
+        func chain(_ id: String) -> ArchiveChain { ArchiveChain(store, clusterID: id, keys: keys, work: work) }
+        if let clusterID, ObjectNames.isClusterID(clusterID),
+            try await !chain(clusterID).logNames(after: 0, countMax: 1).isEmpty
+        {
+            return chain(clusterID)
+        }
+        let ids = try await clusterIDs(in: store)
+        guard let first = ids.first else {
+            throw .refused("\(store.location) has no archive. Check --archive, or wait for the cluster's first image")
+        }
+        if let clusterID {
+            throw .refused("\(store.location) has no cluster \(clusterID). It has \(ids.joined(separator: ", "))")
+        }
+        if ids.count == 1 { return chain(first) }
+        var (newest, lines) = ([String](), "")
+        for id in ids {
+            guard let end = try await chain(id).end() else { continue }
+            if end.kind != .seal || !ids.contains(end.members.clusterID) { newest.append(id) }
+            lines += "\n  • --cluster \(id) \(end.kind == .seal ? "is sealed" : "ends") at \(end.end)"
+        }
+        guard newest.count == 1 else { throw .refused("\(store.location) has several clusters. Choose one:\(lines)") }
+        return chain(newest[0])
+    }
+}

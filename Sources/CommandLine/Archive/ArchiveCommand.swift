@@ -1,0 +1,49 @@
+import ArgumentParser
+import RaftoralArchive
+import RaftoralBase
+import RaftoralClientCommands
+import RaftoralCluster
+import RaftoralReactor
+
+struct ArchiveCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "archive", abstract: "Show and check an archive, and make a backup of any time in it.",
+        discussion: "These commands read the bucket or the folder, and call no node.",
+        subcommands: [List.self, Log.self, Extract.self, Verify.self, Prune.self])
+
+    struct Options: ParsableArguments {
+        @OptionGroup var location: ArchiveLocation
+        @Option(help: "table or json.") var output: OutputFormat = .table
+        @OptionGroup var file: ConfigOption
+
+        /// Runs `body` on a loop of its own, and prints why it has failed.
+        func run(_ body: @escaping (ArchiveChain, EventLoop) async throws(ArchiveError) -> Void) throws {
+            var failure: ArchiveError?
+            try OfflineCommand.run { loop throws(NodeError) in
+                do throws(ArchiveError) { try await body(try await location.open(on: loop), loop) } catch {
+                    failure = error
+                }
+                return nil
+            }
+            guard let failure else { return }
+            var (text, exit) = (failure.description, ClientExit.failed)
+            switch failure {
+            // The advice in the description of a `StorageError` is for a node.
+            case .storage(.noSpace(let error)): text = "\(error): \(error.shortage.remedy), or choose another disk"
+            case .storage(.disk(let error)): text = "\(error). Check the path and its disk"
+            case .store(let error) where error.kind == .unavailable: exit = .unavailable
+            default: break
+            }
+            Console.fail(text)
+            throw ExitCode(exit.rawValue)
+        }
+    }
+
+    /// An `ArchivePoint` in JSON.
+    struct PointView: Encodable {
+        let index: UInt64
+        let time: String
+
+        init(_ point: ArchivePoint) { (index, time) = (point.index.rawValue, ArchivePoint.text(point.milliseconds)) }
+    }
+}

@@ -1,0 +1,43 @@
+import RaftoralArchive
+import RaftoralBase
+import RaftoralClientCommands
+
+/// Tells on standard error how far a command has come.
+final class ArchiveProgress {
+    /// The time between two lines of progress of `raftoral archive`.
+    private static let archiveProgressInterval = Nanoseconds.seconds(2)
+
+    /// The entry at which the work ends, if that is known.
+    var lastIndex: LogIndex?
+    private let clock: any Clock
+    private var shownAt: Nanoseconds
+    private var programs: Set<String> = []
+
+    init(clock: any Clock) { (self.clock, shownAt) = (clock, clock.now) }
+
+    func show(_ line: @autoclosure () -> String) {
+        guard clock.now >= shownAt + Self.archiveProgressInterval else { return }
+        shownAt = clock.now
+        Console.error(line().escapingControls())
+    }
+
+    func reach(_ point: ArchivePoint) {
+        let left = lastIndex.map { ", \($0.rawValue - min($0, point.index).rawValue) entries are left" }
+        show("the log is read up to \(point)\(left ?? "")")
+    }
+
+    func report(_ event: ReplayEvent) {
+        switch event {
+        case .image(let index, let doneByteCount, let byteCount):
+            show("the image at entry \(index): \(doneByteCount * 100 / max(1, byteCount)) % of \(byteCount) bytes")
+        case .applied(let header): reach(header.end)
+        case .gap(let gap): Console.error("the log has a gap, and continues with the image at \(gap.end)")
+        case .belowFloor: Console.error("the next entries were pruned meanwhile: starting again from an image")
+        case .otherProgram(let program):
+            guard programs.insert(program).inserted else { return }
+            Console.error(
+                "! Raftoral \(program) wrote entries that \(Version.text) now executes again. "
+                    + "'raftoral archive verify --deep' checks that the results are the same.")
+        }
+    }
+}

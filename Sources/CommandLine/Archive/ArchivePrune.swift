@@ -1,0 +1,47 @@
+import ArgumentParser
+import RaftoralArchive
+import RaftoralBase
+import RaftoralClientCommands
+
+extension ArchiveCommand {
+    struct Prune: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete what only a restore to an earlier time needs.",
+            discussion: "It may run beside the cluster and its standbys. If it is interrupted, run it again.")
+        @OptionGroup var options: Options
+        @Option(
+            help: ArgumentHelp("How far back a restore stays possible, such as 7d.", valueName: "time"),
+            transform: TimeSpan.argument)
+        var archiveKeep: TimeSpan
+
+        private struct View: Encodable {
+            var clusterID: String
+            var deletedCount: Int
+            var keptImage: PointView?
+        }
+
+        func run() throws {
+            try options.run { chain, loop throws(ArchiveError) in
+                let progress = ArchiveProgress(clock: loop.clock)
+                let end = loop.clock.wallMilliseconds - archiveKeep.seconds * 1_000
+                // The older images go, so the one that stays has to be readable.
+                if let kept = try await ArchiveImages(chain).newest(where: { $0.milliseconds <= end }) {
+                    try await Verification(chain, executor: loop, report: progress.report).check(kept.name)
+                }
+                let pruner = Pruner(chain) { count in
+                    progress.show("objects deleted: \(count)")
+                    return true
+                }
+                let outcome = try await pruner.prune(before: end)
+                let kept = outcome.keptImage?.point
+                let rest = kept.map { "Restores are possible from \($0)" } ?? "No image is older than \(archiveKeep)"
+                Console.answer(
+                    options.output,
+                    View(
+                        clusterID: chain.clusterID, deletedCount: outcome.deletedCount,
+                        keptImage: kept.map(PointView.init)),
+                    "✓ objects deleted: \(outcome.deletedCount). \(rest)")
+            }
+        }
+    }
+}

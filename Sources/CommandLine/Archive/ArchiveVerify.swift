@@ -1,0 +1,88 @@
+import ArgumentParser
+import RaftoralArchive
+import RaftoralBase
+import RaftoralClientCommands
+import FoundationEssentials
+import RaftoralNode
+import RaftoralReactor
+
+extension ArchiveCommand {
+    struct Verify: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Read every object of the archive. If one is missing or bad, exit with 1 and name it.")
+        @OptionGroup var options: Options
+        @Flag(help: "Also replay the whole log, and compare the result with each image.") var deep = false
+        @Option(
+            name: .customLong("work-dir"),
+            help: "Where --deep keeps two copies of the state. Default: $TMPDIR, or /var/tmp.", completion: .directory)
+        var workDirectory: String?
+        @Option(help: "The memory that --deep keeps to. It needs at least 512MiB.", transform: MemorySize.argument)
+        var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
+
+        private struct View: Encodable {
+            var clusterID: String
+            var objectCount: Int
+            var entryCount: Int
+            var imageCount: Int
+            var gapCount: Int
+            var newest: PointView?
+            var problems: [String]
+            var comparedImageCount: Int?
+            var comparedRunCount: Int?
+        }
+
+        func run() throws {
+            try options.run { chain, loop throws(ArchiveError) in
+                let progress = ArchiveProgress(clock: loop.clock)
+                let found = Verification(chain, executor: loop, report: progress.report)
+                try await found.run()
+                var view = View(
+                    clusterID: chain.clusterID, objectCount: found.objectCount, entryCount: found.entryCount,
+                    imageCount: found.imageCount, gapCount: found.gapCount, newest: found.end.map(PointView.init),
+                    problems: found.problems)
+                if deep, view.problems.isEmpty {
+                    progress.lastIndex = found.end?.index
+                    let replayed = try await replay(chain, on: loop, progress)
+                    (view.comparedImageCount, view.comparedRunCount) = (replayed.imageCount, replayed.runCount)
+                    view.problems = replayed.problems
+                }
+                if options.output == .json { Console.json(view) } else if view.problems.isEmpty { show(view) }
+                guard !view.problems.isEmpty else { return }
+                let verdict = "the archive of cluster \(chain.clusterID) has problems"
+                let lines = [verdict + (found.hasGivenUp ? ". These are the first:" : ":")] + view.problems
+                throw .refused(lines.map { $0.escapingControls() }.joined(separator: "\n  • "))
+            }
+        }
+
+        private func replay(_ chain: ArchiveChain, on loop: EventLoop, _ progress: ArchiveProgress)
+            async throws(ArchiveError) -> DeepVerification
+        {
+            let places = [workDirectory, ProcessInfo.processInfo.environment["TMPDIR"]]
+            let place = places.compactMap { $0 }.first { !$0.isEmpty } ?? "/var/tmp"
+            func newPath() -> String { "\(place)/raftoral-verify-\(UInt64.random(in: .min ... .max))" }
+            let first = try WorkDirectory(newPath())
+            defer { first.remove() }
+            let second = try WorkDirectory(newPath())
+            defer { second.remove() }
+            let signals = WorkDirectory.removeAtSignal([first, second], on: loop)
+            defer { signals.cancel() }
+            var limits = Limits()
+            limits.fit(memoryByteCount: memory.byteCount / 2)
+            let verification = DeepVerification(
+                chain, machines: Node.machines(limits: limits) { Console.error($0) },
+                environment: loop.environment(disk: FileDisk(), randomSeed: 0), limits: limits, report: progress.report)
+            try await verification.run(replayingIn: first.path, comparingIn: second.path)
+            return verification
+        }
+
+        private func show(_ view: View) {
+            let end = view.newest.map { " up to \($0.time) (entry \($0.index))" } ?? ""
+            Console.out("✓ the archive of cluster \(view.clusterID) is whole\(end)")
+            Console.out(
+                "  log objects: \(view.objectCount), entries: \(view.entryCount), images: \(view.imageCount), "
+                    + "gaps: \(view.gapCount)")
+            guard let images = view.comparedImageCount, let runs = view.comparedRunCount else { return }
+            Console.out("  The whole log replays. Later images compared with it: \(images), runs: \(runs)")
+        }
+    }
+}

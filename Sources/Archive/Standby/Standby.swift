@@ -1,0 +1,233 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralMessages
+import RaftoralStorage
+import RaftoralTelemetry
+
+/// Follows the archive of a cluster until a seal makes its directory that of a node. Tests/Models/fence.pml checks the rules.
+/// Confined to the loop.
+package final class Standby {
+    package enum Event {
+        case follows(clusterID: String)
+        case replay(ReplayEvent)
+        /// The standby has reached the end of the archive, for the first time or after a failure.
+        case caughtUp(LogIndex)
+        /// The standby tries again.
+        case failed(ArchiveError)
+        case sealed(ObjectHeader)
+    }
+
+    /// A standby looks for new objects this often.
+    private static let standbyPollMilliseconds: UInt64 = 1_000
+    /// A standby makes its state durable at least this often.
+    private static let standbyFlushMilliseconds: UInt64 = 10_000
+    /// The wait of a standby doubles up to this after failures that need an operator. An attempt may download an image.
+    private static let standbyRetryMillisecondsMax: UInt64 = 60_000
+
+    package var onEvent: (Event) -> Void = { _ in }
+    /// As `ArchiveChain.didAccept`.
+    package var didAccept: (ObjectHeader) -> Void = { _ in }
+    package var pollMilliseconds = Standby.standbyPollMilliseconds
+    package private(set) var report: StandbyReport
+
+    private let directory: StandbyDirectory
+    private let wantedClusterID: String?
+    private let store: any ObjectStore
+    private let keys: ArchiveKeys
+    private let machines: StateMachines
+    private let environment: Environment
+    private let limits: Limits
+    private let bugs: ArchiveBugs
+    private var random: SeededRandom
+    private var source: (chain: ArchiveChain, replayer: Replayer)?
+    /// When all leases of the old cluster have ended. A restart begins the wait again.
+    private var fenceEnd: Nanoseconds?
+    private var flushedAt: Nanoseconds
+    private var contactAt: Nanoseconds
+    /// The cluster's time of the newest applied entry; before the first one, the time of the start.
+    private var appliedMilliseconds: Int64
+    private var failureCount: UInt64 = 0
+    private var pause: Promise<Void>?
+    private var isStopped = false
+
+    /// Locks the directory until `run` ends. Blocks.
+    /// - Parameter clusterID: nil: the cluster that the directory follows, or else the newest one in the store.
+    package init(
+        directory path: String, address: HostPort, clusterID: String?, store: any ObjectStore, keys: ArchiveKeys,
+        machines: StateMachines, environment: Environment, limits: Limits, bugs: ArchiveBugs = []
+    ) throws(StandbyError) {
+        var random = SeededRandom(seed: environment.randomSeed)
+        directory = try StandbyDirectory(path, address: address, clusterID: clusterID, disk: environment.disk, &random)
+        (wantedClusterID, self.store, self.keys, self.machines) = (clusterID, store, keys, machines)
+        (self.environment, self.limits, self.bugs, self.random) = (environment, limits, bugs, random)
+        (flushedAt, contactAt) = (environment.clock.now, environment.clock.now)
+        appliedMilliseconds = environment.clock.wallMilliseconds
+        report = StandbyReport(directory.record, keys: keys)
+        if directory.data.identity != nil { report.phase = .promoted }
+    }
+
+    private var now: Nanoseconds { environment.clock.now }
+
+    /// Returns the node that the directory has become, or nil after `stop`. Call it once.
+    package func run() async throws(StandbyError) -> NodeIdentity? {
+        var (refusal, delay) = (nil as StandbyError?, pollMilliseconds)
+        while !isStopped, refusal == nil, report.phase != .promoted {
+            do throws(ArchiveError) {
+                if directory.record.seal == nil { refusal = try await follow() }
+                if !isStopped, try directory.convert(machines, environment, limits) != nil { report.phase = .promoted }
+                (report.problem, delay) = (nil, pollMilliseconds)
+            } catch {
+                guard !isStopped else { break }
+                // Wrong settings show at the first start. Later nobody may be watching, and the cause may pass.
+                if directory.record.clusterID.isEmpty, !error.isTransient {
+                    refusal = .refused("\(error)")
+                    break
+                }
+                (report.problem, failureCount) = ("\(error)", failureCount + 1)
+                delay = error.isTransient ? pollMilliseconds : min(2 * delay, Self.standbyRetryMillisecondsMax)
+                onEvent(.failed(error))
+            }
+            if refusal == nil, report.phase != .promoted { await sleep(.milliseconds(delay)) }
+        }
+        await source.take()?.replayer.close()
+        directory.data.close()
+        if let refusal { throw refusal }
+        return isStopped ? nil : directory.data.identity
+    }
+
+    /// Looks at the archive now, because a promotion is under way.
+    package func hurry() { pause?.fulfill(()) }
+
+    /// `run` returns when the request that is under way has ended. The next start replays what was not durable.
+    package func stop() {
+        isStopped = true
+        source?.replayer.abort()
+        hurry()
+    }
+
+    private func sleep(_ time: Nanoseconds) async {
+        guard !isStopped else { return }
+        let end = Promise<Void>()
+        let timer = environment.clock.schedule(after: time) { end.fulfill(()) }
+        pause = end
+        await end.wait()
+        timer.cancel()
+    }
+
+    private func record(_ change: (inout StandbyRecord) -> Void) throws(ArchiveError) {
+        guard !isStopped else { throw .storage(.closed) }
+        var next = directory.record
+        change(&next)
+        try directory.save(next)
+        report.record = next
+    }
+
+    // MARK: - Following
+
+    /// Applies what the archive has now. Returns why the standby has to end, if so.
+    private func follow() async throws(ArchiveError) -> StandbyError? {
+        let (chain, replayer) = try await open()
+        let stop = try await replayer.advance(to: .end)
+        (report.index, appliedMilliseconds, contactAt) = (replayer.index, replayer.milliseconds, now)
+        if case .seal(let seal) = stop { return try await pass(seal, chain, replayer) }
+        // After a failure, only a write shows that the disk has room again.
+        if report.problem != nil || now - flushedAt >= .milliseconds(Self.standbyFlushMilliseconds) {
+            try await replayer.flush()
+            flushedAt = now
+        }
+        if report.phase != .following || report.problem != nil { onEvent(.caughtUp(report.index)) }
+        (report.phase, report.imageByteCount) = (.following, 0)
+        return nil
+    }
+
+    private func open() async throws(ArchiveError) -> (chain: ArchiveChain, replayer: Replayer) {
+        if let source { return source }
+        let id = directory.record.clusterID.isEmpty ? try await chooseCluster() : directory.record.clusterID
+        // The node will write to the store, and must not learn only after the seal that it may not.
+        try await inStore { () throws(ObjectStoreError) in try await StoreProbe.run(store, id: random.next()) }
+        guard !isStopped else { throw .storage(.closed) }
+        if id != directory.record.clusterID { try record { $0.clusterID = id } }
+        let chain = ArchiveChain(store, clusterID: id, keys: keys, work: environment.work, bugs: bugs)
+        chain.didAccept = didAccept
+        let replayer = Replayer(
+            chain: chain, directory: directory.data.statePath, machines: machines, environment: environment,
+            limits: limits)
+        replayer.onEvent = { [weak self] in self?.didReplay($0) }
+        source = (chain, replayer)
+        onEvent(.follows(clusterID: id))
+        return (chain, replayer)
+    }
+
+    private func chooseCluster() async throws(ArchiveError) -> String {
+        guard try await !ArchiveChain.clusterIDs(in: store).isEmpty else {
+            let text = "\(store.location) has no archive yet. Check --archive, or wait for the cluster's first image"
+            throw .store(ObjectStoreError(.unavailable, text))
+        }
+        let chain = try await ArchiveChain.choose(wantedClusterID, in: store, keys: keys, work: environment.work)
+        _ = try await chain.authenticEnd()
+        return chain.clusterID
+    }
+
+    private func didReplay(_ event: ReplayEvent) {
+        contactAt = now
+        switch event {
+        case .image(_, let doneByteCount, _): (report.phase, report.imageByteCount) = (.catchingUp, doneByteCount)
+        case .applied(let header):
+            (report.index, report.imageByteCount, appliedMilliseconds) = (header.last, 0, header.lastMilliseconds)
+        default: break
+        }
+        onEvent(.replay(event))
+    }
+
+    // MARK: - The seal
+
+    /// Waits for the fence, begins the successor's chain, and records both.
+    private func pass(_ confirmed: ObjectHeader, _ chain: ArchiveChain, _ replayer: Replayer)
+        async throws(ArchiveError) -> StandbyError?
+    {
+        var seal = confirmed
+        if bugs.contains(.sealsWithoutMembers) {
+            seal.members = try Promotion.successor(after: replayer.header ?? seal, of: [report], &random)
+        }
+        guard directory.record.member(of: seal.members) != nil else {
+            return .notNamed(address: directory.record.address, successor: seal.members)
+        }
+        let end = fenceEnd ?? now + .milliseconds(bugs.contains(.ignoresArchivedBound) ? 0 : seal.fenceMilliseconds)
+        if fenceEnd == nil { onEvent(.sealed(seal)) }
+        (fenceEnd, report.phase) = (end, .sealed)
+        try await replayer.flush()
+        await replayer.close()
+        while !isStopped, now < end { await sleep(end - now) }
+        guard !isStopped else { return nil }
+        let next = chain.chain(of: seal.members.clusterID)
+        // Other members would recognise a copy of the directory, but a single node has none.
+        if seal.members.members.count == 1, try await !next.logNames(after: 1, countMax: 1).isEmpty {
+            return .refused(
+                "\(directory.data.path) is an old copy of the standby that has become cluster \(next.clusterID). To follow "
+                    + "that cluster, start a standby with an empty --data-dir")
+        }
+        _ = try await next.append(LogObject(seal.beginning(after: chain.clusterID)))
+        try record { $0.seal = seal }
+        return nil
+    }
+
+    // MARK: - Health
+
+    /// Nil if the standby could be promoted at once. An archive that no longer grows is no reason.
+    package var unreadyReason: String? {
+        report.problem ?? (report.phase == .catchingUp ? "the standby is catching up with the archive" : nil)
+    }
+
+    package func collect(into exposition: inout Exposition) {
+        exposition.gauge(
+            "raftoral_standby_applied_index", "Newest entry that the standby has applied.", report.index.rawValue)
+        exposition.gauge(
+            "raftoral_standby_lag_seconds", "Age of that entry; up to 13 s while the cluster is idle.",
+            Double(max(0, environment.clock.wallMilliseconds - appliedMilliseconds)) / 1000)
+        exposition.gauge(
+            "raftoral_standby_last_contact_seconds", "Time since the standby has last read the archive successfully.",
+            Double(now - contactAt) / 1e9)
+        exposition.gauge("raftoral_standby_sealed", "1 while the standby waits for the fence.", report.phase == .sealed)
+        exposition.counter("raftoral_standby_failures_total", "Failed attempts to follow the archive.", failureCount)
+    }
+}

@@ -1,0 +1,51 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralStorage
+
+/// What a standby keeps in its `StandbyFile`. It stays after the promotion, so that both commands can be repeated.
+package struct StandbyRecord: Equatable, Sendable {
+    /// A seal names the directory by this random text. An emptied directory at the same address must not become the same node
+    /// again, because it has forgotten that node's votes and entries.
+    package var token: String
+    /// Where the other nodes will reach this one.
+    package var address: String
+    /// The cluster that the standby follows; empty until it has found one.
+    package var clusterID = ""
+    /// Set when the fence has passed and the successor's chain has begun. From then on the store may be beyond the seal.
+    package var seal: ObjectHeader?
+
+    /// Returns nil if the directory has never been a standby's. Blocks.
+    package static func load(from file: StandbyFile) throws(StandbyError) -> StandbyRecord? {
+        do {
+            guard let bytes = try file.load() else { return nil }
+            var reader = ByteReader(bytes)
+            let record = try read(from: &reader)
+            try reader.end()
+            return record
+        } catch {
+            if case StorageError.disk(let cause) = error { throw .refused("\(cause). Check --data-dir") }
+            throw .refused(
+                "\(file.path) is damaged. Start a standby with an empty --data-dir, or a promoted one with 'raftoral serve'"
+            )
+        }
+    }
+
+    package func member(of successor: MembershipState) -> MembershipRecord? {
+        successor.members.first { $0.requestID == token && $0.address == address }
+    }
+
+    func write(to writer: inout ByteWriter) {
+        for text in [token, address, clusterID] { writer.append(text: text) }
+        writer.append(varint: seal == nil ? 0 : 1)
+        seal?.write(to: &writer)
+    }
+
+    static func read(from reader: inout ByteReader) throws(MalformedBytes) -> StandbyRecord {
+        var record = StandbyRecord(token: try reader.printableText(), address: try reader.text())
+        record.clusterID = try reader.text()
+        guard HostPort(record.address) != nil, record.clusterID.isEmpty || ObjectNames.isClusterID(record.clusterID)
+        else { throw reader.expected("an address and the id of a cluster") }
+        if try reader.number(below: 2) == 1 { record.seal = try ObjectHeader(from: &reader) }
+        return record
+    }
+}

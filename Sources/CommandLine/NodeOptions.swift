@@ -1,0 +1,80 @@
+import ArgumentParser
+import FoundationEssentials
+import Logging
+import Raftoral
+import RaftoralBase
+import RaftoralClientCommands
+import RaftoralCluster
+
+/// The flags of a node that do not say how it finds its cluster. A standby takes them, too.
+struct NodeOptions: ParsableArguments {
+    @Option(
+        name: [.short, .long, .customLong("listen")], help: "Where to listen: HOST:PORT.", transform: HostPort.argument)
+    var address: HostPort
+
+    @Option(
+        help: """
+            A second port, for clients and workers: HOST:PORT. It is closed while the node cannot serve, so that they try \
+            another node.
+            """, transform: HostPort.argument)
+    var clientAddress: HostPort?
+
+    @Option(help: "Where the node keeps its data. Default: a directory named after the address in ./raftoral-data.")
+    var dataDir: String?
+
+    @Option(
+        help: "Where other nodes reach this one, when that differs from --address.", transform: HostPort.argument)
+    var advertiseAddress: HostPort?
+
+    @Option(
+        help: "Where to serve metrics, health and state over HTTP/1.1: HOST:PORT. Default: not served.",
+        transform: HostPort.argument)
+    var adminAddress: HostPort?
+
+    @OptionGroup var resources: ResourceOptions
+
+    @OptionGroup var http: HTTPOptions
+
+    @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
+
+    @OptionGroup(title: "Archive") var archiving: ArchiveOptions
+
+    @OptionGroup(title: "TLS and access") var security: SecurityOptions
+
+    @Option(help: "trace, debug, info, notice, warning, error or critical.")
+    var logLevel: Logger.Level = .info
+
+    @Option(help: "text or json. Logs go to standard error.")
+    var logFormat: LogFormat = .text
+
+    func validate() throws {
+        if clientAddress == address, address.port != 0 {
+            throw ValidationError("--client-address is a second port: give it another one than --address.")
+        }
+    }
+
+    var settings: ServerSettings {
+        ServerSettings(
+            configuration: configuration, isInMemory: false, adminAddress: adminAddress, security: security.files,
+            logLevel: logLevel, logFormat: logFormat)
+    }
+
+    private var configuration: NodeConfiguration {
+        var configuration = NodeConfiguration(
+            address: address, dataDirectory: dataDirectory, advertisedAddress: advertiseAddress,
+            hostName: ProcessInfo.processInfo.hostName)
+        configuration.clientAddress = clientAddress
+        configuration.archive = archiving.configuration
+        configuration.abandonedArchiveIndex = archiving.abandonArchive
+        http.apply(to: &configuration)
+        outside.apply(to: &configuration)
+        resources.apply(to: &configuration.limits)
+        return configuration
+    }
+
+    private var dataDirectory: String {
+        dataDir ?? "raftoral-data/" + address.description.map { $0.isLetter || $0.isNumber || $0 == "." ? $0 : "-" }
+    }
+}
+
+extension Logger.Level: @retroactive ExpressibleByArgument {}

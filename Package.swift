@@ -20,7 +20,8 @@ let imports: KeyValuePairs = [
     "ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access",
-    "Cluster": "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule Synchronization",
+    "Cluster":
+        "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule Synchronization",
     "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd Logging DequeModule",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "Web": "Transport ProtoJSON Router Cluster Page Logging Glibc",
@@ -42,7 +43,7 @@ let imports: KeyValuePairs = [
     "ClientCommands":
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Engine Reactor ArgumentParser FoundationEssentials Glibc",
     "CommandLine":
-        "Storage Messages Access Runtime Cluster Archive Node Reactor ObjectStores Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
+        "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":
         "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
     "SimulatorName": "Simulator",

@@ -81,6 +81,7 @@ struct RaftoralCommand: ParsableCommand {
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
             UICommand.self, ArchiveCommand.self,
+            StandbyCommand.self,
         ],
         defaultSubcommand: ServeCommand.self)
 }

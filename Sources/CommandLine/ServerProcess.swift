@@ -20,6 +20,8 @@ struct ServerSettings {
     var logFormat: LogFormat
     /// Of a node for development: the lines that it prints once it serves, instead of the report of its start.
     var banner: ((RunningNode) -> [String])?
+    /// The process is a standby until it is promoted.
+    var standby: StandbyOptions?
 }
 
 /// What a node ends with, for whoever starts it again. Documented in docs/reference/commands.md.
@@ -29,14 +31,16 @@ private enum ServerExit: Int32 {
     case removed = 3
 }
 
-/// The life of `raftoral serve` and `raftoral dev`: the node, and the signals that end it.
+/// The life of `raftoral serve`, `dev` and `standby`: the node, and the signals that end it.
 final class ServerProcess {
     private let loop: EventLoop
     private let settings: ServerSettings
     private let supervisor: Supervisor?
     private var report = StartReport()
     private var node: RunningNode?
+    private var standby: StandbyServer?
     private var exitCode: Int32 = 0
+    private var hasStarted = false
     private var isStopping = false
     private var signals: SignalWatch?
     private var reloads: SignalWatch?
@@ -82,6 +86,10 @@ final class ServerProcess {
     private func start() async {
         let process = LoopBound(self, to: loop)
         do {
+            if let options = settings.standby {
+                try await follow(options)
+                if options.exitWhenPromoted { return end() }
+            }
             let node = try await RunningNode.start(
                 settings.configuration, on: loop, disk: settings.isInMemory ? MemoryDisk() : FileDisk(),
                 adminAddress: settings.adminAddress, security: settings.security,
@@ -91,13 +99,35 @@ final class ServerProcess {
                 workflows: { SampleWorkflows.register(in: &$0) })
             self.node = node
             try await announce(node)
-            supervisor?.didStart()
+            reportStart()
             // Once the first answers are out: parsing of flags, joining and recovery are over.
             _ = loop.clock.schedule(after: .seconds(1)) { ProcessMemory.release() }
         } catch {
             await node?.shutdown(grace: .zero)
             fail(error)
         }
+    }
+
+    /// Returns once the data directory is that of a node.
+    private func follow(_ options: StandbyOptions) async throws {
+        let (configuration, logger) = (settings.configuration, Logger(label: "raftoral"))
+        let server = try StandbyServer(
+            configuration, clusterID: options.cluster, security: settings.security, on: loop, logger: logger)
+        standby = server
+        defer { standby = nil }
+        server.standby.onEvent = StandbyLog(logger, clock: loop.clock).record
+        let identity = try await server.run(adminAddress: settings.adminAddress, willServe: !options.exitWhenPromoted) {
+            if let address = $0 { Console.out("📊 Admin server listening on http://\(address)") }
+            Console.show("✓ Standby listening on \(configuration.address)")
+            reportStart()
+        }
+        guard let identity else { invariantBroken("only the end of the process stops its standby") }
+        Console.show("✓ \(configuration.dataDirectory) is node \(identity.nodeID) of cluster \(identity.clusterID)")
+    }
+
+    private func reportStart() {
+        if !hasStarted { supervisor?.didStart() }
+        hasStarted = true
     }
 
     private func announce(_ node: RunningNode) async throws {
@@ -133,7 +163,7 @@ final class ServerProcess {
     private func fail(_ error: any Error) {
         guard !isStopping else { return }
         switch settings.logFormat {
-        case .text: Console.error("✗ \(text(of: error))")
+        case .text: Console.fail(text(of: error))
         case .json: Console.error(settings.logFormat.line(.critical, text(of: error)))
         }
         exitCode = if case NodeError.removed = error { ServerExit.removed.rawValue } else { ServerExit.failed.rawValue }
@@ -146,7 +176,7 @@ final class ServerProcess {
         supervisor?.willStop()
         Console.out("🛑 Shutdown signal received, stopping gracefully...")
         guard let node else {
-            // Still starting: nobody has been promised anything.
+            // Still starting, or a standby: nobody has been promised anything.
             Console.out("✓ Server stopped")
             leave(0)
         }
@@ -163,6 +193,7 @@ final class ServerProcess {
             Logger(label: "raftoral").notice("SIGHUP: this node has no files of TLS or access to read again")
         } else {
             node?.reloadSecurityFiles()
+            standby?.reloadSecurityFiles()
         }
     }
 

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import RaftoralArchive
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralNode
@@ -15,6 +16,7 @@ public final class AdminServer {
     public var address: HostPort { listener.address }
     /// Nil while it starts.
     public var node: Node?
+    var standby: Standby?
 
     private let loop: EventLoop
     private let listener: AdminListener
@@ -40,9 +42,15 @@ public final class AdminServer {
         }
     }
 
-    private var starting: HTTPResponse { HTTPResponse(status: 503, text: "the node is starting\n") }
+    private var starting: HTTPResponse {
+        HTTPResponse(status: 503, text: standby == nil ? "the node is starting\n" : "this is a standby\n")
+    }
 
     private var readiness: HTTPResponse {
+        if let standby {
+            return standby.unreadyReason.map { HTTPResponse(status: 503, text: $0 + "\n") }
+                ?? HTTPResponse(text: "ok, as a standby\n")
+        }
         guard let node else { return starting }
         let reasons = node.unreadyReasons
         guard !reasons.isEmpty else {
@@ -54,6 +62,7 @@ public final class AdminServer {
     private var metrics: HTTPResponse {
         var exposition = Exposition()
         node?.collect(into: &exposition)
+        standby?.collect(into: &exposition)
         loop.collect(into: &exposition)
         ProcessMetrics.collect(into: &exposition)
         exposition.counter("raftoral_admin_requests_total", "Requests to this listener.", listener.requestCount)

@@ -61,7 +61,10 @@ def test_the_page_has_each_flag_of_each_command(help_of):
     assert headings == set(re.findall(r"^##+ (raftoral .*)$", PAGE, re.MULTILINE))
     for command, flags in found.items():
         shown = documented(" ".join(("raftoral", *command)))
-        if "--token-file" in flags:
+        if command == ("standby", "follow"):
+            lacking = re.search(r"It takes the flags of \[`serve`\]\S+ except ([^.]+)", PAGE)[1] + "`-b` `-p` `-n`"
+            shown |= {flag: default for flag, default in documented("raftoral serve").items() if f"`{flag}`" not in lacking}
+        elif "--token-file" in flags and "--token-file" not in shown:
             shown = documented(COMMON) | shown
         if command[0] == "archive":
             shown = documented("Flags of all archive commands") | shown

@@ -49,7 +49,7 @@ struct CommandDescription: Decodable {
 
     func flag(_ name: String) -> Flag? { flags.first { $0.longNames.contains(name) } }
 
-    var isNode: Bool { commandName == "serve" }
+    var isNode: Bool { commandName == "serve" || commandName == "follow" }
 
     var scope: Setting.Scope {
         if commandName == "dev" || commandName == "start-dev" { return .dev }

@@ -1,0 +1,154 @@
+import RaftoralArchive
+import RaftoralBase
+import RaftoralClientCommands
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralNode
+import RaftoralStorage
+import RaftoralTransport
+
+/// A standby that `raftoral standby promote` names, and what it was when the command last looked.
+final class Candidate {
+    enum State {
+        case standby(StandbyReport)
+        case node(ClusterStatusResponse)
+        /// No process uses the directory.
+        case idle(StandbyRecord)
+        case silent(GRPCStatus)
+    }
+
+    /// How long `raftoral standby promote` waits for one answer.
+    static let promotionCallTimeout = Nanoseconds.seconds(15)
+
+    let address: HostPort
+    private(set) var state = State.silent(GRPCStatus(.unavailable, "it was not asked yet"))
+    /// The newest one that the standby has given.
+    private(set) var report: StandbyReport?
+    private(set) var record: StandbyRecord?
+    private let environment: Environment
+    /// Runs within this command, on a directory that was idle.
+    private var own: (standby: Standby, end: Promise<Void>)?
+    private var ownFailure: StandbyError?
+
+    init(_ address: HostPort, _ environment: Environment) { (self.address, self.environment) = (address, environment) }
+
+    convenience init(directory: String, _ environment: Environment) throws {
+        let record = try StandbyRecord.load(from: StandbyFile(directory: directory, disk: environment.disk))
+        guard let record, let address = HostPort(record.address) else {
+            throw ClientFailure(
+                "\(directory) is not the directory of a standby. Check --data-dir, or run 'raftoral standby' on it first."
+            )
+        }
+        self.init(address, environment)
+        self.record = record
+        do throws(StorageError) {
+            try DataDirectory.openForStandby(directory, disk: environment.disk).close()
+            state = .idle(record)
+        } catch {
+            guard case .lockedByAnotherProcess = error else { throw error }
+        }
+    }
+
+    /// Does the work of the standby's process, without its ports.
+    func follow(in directory: String, store: any ObjectStore, keys: ArchiveKeys, limits: Limits) throws {
+        let standby = try Standby(
+            directory: directory, address: address, clusterID: nil, store: store, keys: keys,
+            machines: Node.machines(limits: limits) { Console.error($0) }, environment: environment, limits: limits)
+        let (bound, end) = (LoopBound((candidate: self, standby: standby), to: environment.executor), Promise<Void>())
+        own = (standby, end)
+        environment.executor.start {
+            do throws(StandbyError) { _ = try await bound.value.standby.run() } catch {
+                bound.value.candidate.ownFailure = error
+            }
+            end.fulfill(())
+        }
+    }
+
+    func close() async {
+        own?.standby.stop()
+        await own.take()?.end.wait()
+    }
+
+    func refresh() async throws {
+        if let ownFailure { throw ownFailure }
+        if let standby = own?.standby {
+            var report = standby.report
+            report.willServe = false
+            standby.hurry()
+            return try take(report)
+        }
+        if case .idle = state { return }
+        switch await askForReport() {
+        case .success(let bytes):
+            guard let report = try? StandbyReport(decoding: bytes) else {
+                throw ClientFailure("The answer of \(address) cannot be read. Promote with the standby's release.")
+            }
+            try take(report)
+        case .failure(let status) where status.code == .unimplemented:
+            let client = NodeClient(address, environment)
+            defer { client.close() }
+            do throws(GRPCStatus) { state = .node(try await client.status()) } catch { state = .silent(error) }
+        case .failure(let status): state = .silent(status)
+        }
+    }
+
+    /// Each call has a connection of its own, because a channel would back off while the standby becomes a node.
+    private func askForReport() async -> Result<[UInt8], GRPCStatus> {
+        let channel = GRPCChannel(
+            network: environment.network, clock: environment.clock, turns: environment.turns, target: address,
+            limits: Limits().wire, random: SeededRandom(seed: environment.randomSeed),
+            credentials: environment.credentials)
+        defer { channel.close() }
+        return await completed { done in
+            _ = channel.unary(StandbyReport.methodPath, [], timeout: Self.promotionCallTimeout) { done($0) }
+        }
+    }
+
+    private func take(_ report: StandbyReport) throws(ClientFailure) {
+        guard report.record.token == record?.token ?? report.record.token else {
+            throw ClientFailure(
+                "The standby at \(address) uses another data directory. Check --data-dir and its --address.")
+        }
+        (state, self.report, record) = (.standby(report), report, report.record)
+    }
+
+    func isNamed(by successor: MembershipState) -> Bool {
+        if case .node(let status) = state { return status.clusterID == successor.clusterID }
+        if let record { return record.member(of: successor) != nil }
+        return successor.members.contains { $0.address == address.description }
+    }
+
+    /// What still keeps it from being a node of the successor; nil: nothing.
+    var obstacle: String? {
+        switch state {
+        case .standby(let report) where report.phase == .promoted && !report.willServe: nil
+        case .standby(let report): "\(address): \(report.problem ?? report.activity)"
+        case .node(let status):
+            status.groups.allSatisfy { $0.leaderNodeID != .none } ? nil : "\(address) has no leader yet"
+        case .idle: "\(address) does not run"
+        case .silent(let status): report?.willServe == false ? nil : "\(address) does not answer: \(status.message)"
+        }
+    }
+}
+
+extension StandbyReport {
+    fileprivate var activity: String {
+        if phase == .sealed { return "it waits for the fence" }
+        return imageByteCount > 0
+            ? "it has loaded \(imageByteCount) bytes of an image" : "it has applied entry \(index)"
+    }
+}
+
+extension NodeClient {
+    convenience init(_ address: HostPort, _ environment: Environment) {
+        self.init(
+            environment: environment, limits: Limits().wire, target: address,
+            random: SeededRandom(seed: environment.randomSeed))
+    }
+
+    func status() async throws(GRPCStatus) -> ClusterStatusResponse {
+        try await call(
+            ClusterStatusRequest.methodPath, ClusterStatusRequest(), ClusterStatusResponse.self,
+            timeout: Candidate.promotionCallTimeout)
+    }
+}

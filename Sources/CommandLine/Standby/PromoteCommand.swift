@@ -1,0 +1,79 @@
+import ArgumentParser
+import RaftoralArchive
+import RaftoralBase
+import RaftoralClientCommands
+import RaftoralCluster
+
+extension StandbyCommand {
+    struct Promote: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "promote", abstract: "Stop the archived cluster for good, and make standbys its successor.",
+            discussion: "It checks the standbys before it changes anything. After a failure, repeat the same command.")
+
+        @OptionGroup var location: ArchiveLocation
+
+        @Option(help: "The directory of the one standby, on this machine. No process needs to run on it.")
+        var dataDir: String?
+
+        @Option(help: "The addresses of running standbys, separated by commas.", transform: PeerList.argument)
+        var members: PeerList?
+
+        @Option(
+            help: "A node of the old cluster, HOST:PORT. The cluster is stopped first, so nothing is lost.",
+            transform: HostPort.argument)
+        var from: HostPort?
+
+        @Flag(
+            help:
+                "Confirm that the old nodes are down and stay down. Needed without --from, unless they have --archive-lag-max."
+        )
+        var oldClusterIsDown = false
+
+        @Flag(help: "Only say whether the promotion could begin. Nothing is written or stopped.")
+        var check = false
+
+        @Option(help: "Seconds to wait without any progress, besides the wait for the fence.")
+        var timeout: UInt64 = 60
+
+        @Option(help: "The memory for the replay, if no standby runs on --data-dir.", transform: MemorySize.argument)
+        var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
+
+        @OptionGroup var file: ConfigOption
+
+        @OptionGroup(title: "TLS and access") var security: ClientSecurityOptions
+
+        func validate() throws {
+            if (dataDir == nil) == (members == nil) {
+                throw ValidationError("Name the standbys by either --data-dir DIR or --members A,B,C.")
+            }
+            let countMax = Limits().node.voterCountMax
+            if let members, members.addresses.count > countMax {
+                throw ValidationError("--members names at most \(countMax) standbys. Further nodes can join later.")
+            }
+            if from != nil, oldClusterIsDown {
+                throw ValidationError("--from stops a cluster that runs: leave --old-cluster-is-down out.")
+            }
+            if !(1...86_400).contains(timeout) { throw ValidationError("--timeout is from 1 to 86400 seconds.") }
+        }
+
+        func run() throws {
+            var failure: ClientFailure?
+            try OfflineCommand.run { loop throws(NodeError) in
+                var takeover: Takeover?
+                do {
+                    takeover = try Takeover(self, on: loop)
+                    try await takeover?.run()
+                } catch {
+                    let isTransient = (error as? ArchiveError)?.isTransient == true
+                    failure = error as? ClientFailure ?? ClientFailure("\(error)", isTransient ? .unavailable : .failed)
+                    if let takeover { failure?.text += "\n  • \(takeover.standing)" }
+                }
+                await takeover?.close()
+                return nil
+            }
+            guard let failure else { return }
+            Console.fail(failure.text)
+            throw ExitCode(failure.exit.rawValue)
+        }
+    }
+}

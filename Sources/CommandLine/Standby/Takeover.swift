@@ -1,0 +1,259 @@
+import RaftoralArchive
+import RaftoralBase
+import RaftoralClientCommands
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralReactor
+import RaftoralTransport
+
+/// The steps of `raftoral standby promote`. All checks come before the two steps that cannot be undone: the stop and the seal. It
+/// keeps no state of its own, so a repetition continues where the archive and the standbys are.
+final class Takeover {
+    /// `raftoral standby promote` asks the standbys this often.
+    private static let promotionPollInterval = Nanoseconds.milliseconds(50)
+
+    /// What a failure at this point leaves behind.
+    private(set) var standing = "This command has stopped and sealed nothing."
+    private let command: StandbyCommand.Promote
+    private let environment: Environment
+    private let store: any ObjectStore
+    private let keys: ArchiveKeys
+    private let progress: ArchiveProgress
+    private let candidates: [Candidate]
+    private let old: NodeClient?
+
+    init(_ command: StandbyCommand.Promote, on loop: EventLoop) throws {
+        let environment = try command.security.applied(
+            to: loop.environment(disk: FileDisk(), randomSeed: .random(in: .min ... .max)))
+        (self.command, self.environment, progress) = (command, environment, ArchiveProgress(clock: loop.clock))
+        (store, keys) = (try command.location.store(on: loop), try command.location.keys())
+        candidates =
+            try command.dataDir.map { [try Candidate(directory: $0, environment)] }
+            ?? (command.members?.addresses ?? []).map { Candidate($0, environment) }
+        old = command.from.map { NodeClient($0, environment) }
+    }
+
+    func close() async {
+        old?.close()
+        for candidate in candidates { await candidate.close() }
+    }
+
+    func run() async throws {
+        if let directory = command.dataDir, case .idle = candidates[0].state, !command.check {
+            var limits = Limits()
+            limits.fit(memoryByteCount: command.memory.byteCount)
+            try candidates[0].follow(in: directory, store: store, keys: keys, limits: limits)
+        }
+        try await refresh()
+        let chain = try await followedChain()
+        var end = try await chain.authenticEnd()
+        Console.show("The archive of cluster \(chain.clusterID) reaches \(end.end).")
+        if end.kind == .seal {
+            // These may be the nodes of an earlier promotion, named by mistake for the way back.
+            if let status = try? await old?.status() { try require(status, of: chain) }
+        } else {
+            let promotion = try await prepare(chain, end)
+            if command.check { return Console.show("✓ The promotion could begin. \(fence(after: end))") }
+            end = try await seal(chain, by: promotion)
+        }
+        try await finish(chain, end)
+    }
+
+    // MARK: - Before the seal
+
+    /// The standbys say which cluster is meant. The newest one in the archive may be their own.
+    private func followedChain() async throws -> ArchiveChain {
+        let store = RetryingStore(store, clock: environment.clock) { [progress] in progress.show("trying again: \($0)")
+        }
+        try await wait {
+            try await refresh()
+            guard let starting = candidates.first(where: { $0.record?.clusterID == "" }) else { return nil }
+            _ = try report(of: starting)
+            return "\(starting.address) has found no cluster yet"
+        }
+        var id = candidates.compactMap { $0.record?.clusterID }.first
+        for case .node(let status) in candidates.map(\.state)
+        where id == nil && ObjectNames.isClusterID(status.clusterID) {
+            let own = ArchiveChain(store, clusterID: status.clusterID, keys: keys, work: environment.work)
+            id = try await own.predecessor()?.clusterID
+        }
+        let followed = try id ?? report(of: candidates[0]).record.clusterID
+        if let wanted = command.location.cluster, wanted != followed {
+            throw ClientFailure("The standbys follow cluster \(followed), not \(wanted). Check --cluster.")
+        }
+        return try await ArchiveChain.choose(followed, in: store, keys: keys, work: environment.work)
+    }
+
+    /// Throws unless the candidate is a standby that can continue.
+    private func report(of candidate: Candidate) throws(ClientFailure) -> StandbyReport {
+        let address = candidate.address
+        switch candidate.state {
+        case .idle(let record): return StandbyReport(record, keys: keys)
+        case .silent(let status): throw failure(status, at: address, "a standby")
+        case .node(let status):
+            throw ClientFailure("\(address) is node \(status.nodeID) of cluster \(status.clusterID), not a standby.")
+        case .standby(let report):
+            if let problem = report.problem {
+                throw ClientFailure("The standby at \(address) cannot continue: \(problem)", .unavailable)
+            }
+            guard candidates.count == 1 || report.record.address == address.description else {
+                throw ClientFailure(
+                    "The other nodes would call \(address) at \(report.record.address). Name it so in --members, or "
+                        + "correct its --advertise-address.")
+            }
+            return report
+        }
+    }
+
+    private var proofWithoutStop: Promotion.Proof { command.oldClusterIsDown ? .oldClusterIsDown : .archivedBound }
+
+    private func prepare(_ chain: ArchiveChain, _ end: ObjectHeader) async throws -> Promotion {
+        let promotion = Promotion(chain: chain, standbys: try candidates.map(report), environment: environment)
+        _ = try promotion.draft(after: end, old == nil ? proofWithoutStop : .stopEntry(end.last))
+        try await awaitStandbys(reaching: end.last)
+        if let old {
+            let status: ClusterStatusResponse
+            do { status = try await old.status() } catch { throw failure(error, at: old.target, "the old cluster") }
+            try require(status, of: chain)
+            // A cluster whose uploads fail would be stopped, and could have no successor.
+            let index = status.groups.first { $0.groupID == .firstWorkflows }?.appliedIndex ?? 0
+            try await awaitArchive(chain, reaching: index)
+            try await awaitStandbys(reaching: index)
+        }
+        if case .idle = candidates[0].state {
+            Console.show("No standby runs on the directory, so its state is not checked. A promotion first catches up.")
+        }
+        return promotion
+    }
+
+    private func require(_ status: ClusterStatusResponse, of chain: ArchiveChain) throws(ClientFailure) {
+        guard status.clusterID != chain.clusterID else { return }
+        throw ClientFailure(
+            "--from names a node of cluster \(status.clusterID), but the standbys are those of cluster \(chain.clusterID)."
+        )
+    }
+
+    private func awaitStandbys(reaching index: LogIndex) async throws {
+        if case .idle = candidates[0].state { return }
+        try await wait {
+            try await refresh()
+            let behind = try candidates.filter { try report(of: $0).index < index }.compactMap(\.obstacle)
+            return behind.isEmpty ? nil : "the standbys need entry \(index); \(behind.joined(separator: "; "))"
+        }
+    }
+
+    private func awaitArchive(_ chain: ArchiveChain, reaching index: LogIndex) async throws {
+        var name: LogIndex = 0
+        try await wait {
+            let end = try await chain.authenticEnd(near: name)
+            guard end.last < index else { return nil }
+            guard end.kind != .seal else { throw Self.overtaken }
+            name = end.first
+            return
+                "the archive has entry \(end.last) of the old cluster's \(index); 'raftoral status' shows its problems"
+        }
+    }
+
+    private static let overtaken = ClientFailure(
+        "Another promotion has sealed the archive before the old cluster's last entry.")
+
+    // MARK: - The seal
+
+    private func seal(_ chain: ArchiveChain, by promotion: Promotion) async throws -> ObjectHeader {
+        var proof = proofWithoutStop
+        if let old {
+            // Credentials that may only read must show before the cluster stops.
+            do { try await StoreProbe.run(store, id: .random(in: .min ... .max)) } catch {
+                throw ArchiveError.store(error)
+            }
+            let index = try await stop(old, chain.clusterID)
+            Console.show("Cluster \(chain.clusterID) has stopped at entry \(index).")
+            try await awaitArchive(chain, reaching: index)
+            proof = .stopEntry(index)
+        }
+        standing = "The archive may be sealed. Repeat the command to continue."
+        return try await promotion.seal(proof)
+    }
+
+    private func stop(_ old: NodeClient, _ clusterID: String) async throws(ClientFailure) -> LogIndex {
+        let advice = "Keep its nodes running, and repeat the command to continue."
+        do throws(GRPCStatus) {
+            let answer = try await old.call(
+                StopClusterRequest.methodPath, StopClusterRequest(clusterID: clusterID), StopClusterResponse.self,
+                timeout: .seconds(command.timeout))
+            standing = "The old cluster is stopped. \(advice)"
+            return answer.index
+        } catch {
+            let isRefused = [.failedPrecondition, .permissionDenied, .unauthenticated].contains(error.code)
+            if !isRefused { standing = "The old cluster may be stopped. \(advice)" }
+            throw failure(error, at: old.target, "the old cluster")
+        }
+    }
+
+    private func finish(_ chain: ArchiveChain, _ seal: ObjectHeader) async throws {
+        let (successor, addresses) = (seal.members, seal.members.members.map(\.address).joined(separator: ","))
+        if let other = candidates.first(where: { !$0.isNamed(by: successor) }) {
+            standing = "To finish that promotion, give --members \(addresses)."
+            throw StandbyError.notNamed(address: other.address.description, successor: successor)
+        }
+        let next = chain.chain(of: successor.clusterID)
+        let nextEnd = try await next.end()
+        guard nextEnd?.kind != .seal else {
+            throw ClientFailure(
+                "These are nodes of cluster \(next.clusterID), which is sealed, too. Start standbys with empty directories."
+            )
+        }
+        standing =
+            "The archive is sealed, and running standbys continue by themselves. Repeat the command to wait for them."
+        Console.show("It is sealed at \(seal.end), for cluster \(successor.clusterID) at \(addresses).")
+        if command.check { return }
+        if nextEnd == nil { Console.show(fence(after: seal)) }
+        try await wait(extra: .milliseconds(seal.fenceMilliseconds)) {
+            try await refresh()
+            let obstacles = candidates.compactMap(\.obstacle)
+            guard obstacles.isEmpty else { return obstacles.joined(separator: "; ") }
+            return try await next.logNames(after: 0, countMax: 1).isEmpty ? "no standby has passed the fence" : nil
+        }
+        Console.show("✓ Cluster \(successor.clusterID) at \(addresses) has taken over.")
+        let serves = candidates.allSatisfy { $0.report?.willServe ?? true }
+        Console.show(
+            serves
+                ? "  Point clients and workers at it."
+                : "  Start its nodes on their directories, without --bootstrap and --peers.")
+    }
+
+    private func fence(after header: ObjectHeader) -> String {
+        let seconds = Double(header.fenceMilliseconds) / 1000
+        return seconds == 0
+            ? "There is no lease to wait for." : "The standbys wait \(seconds) s for the old leases to end."
+    }
+
+    // MARK: - Asking and waiting
+
+    private func refresh() async throws { for candidate in candidates { try await candidate.refresh() } }
+
+    /// Waits until `obstacle` returns nil. A text that it has not returned lately counts as progress.
+    private func wait(extra: Nanoseconds = 0, _ obstacle: () async throws -> String?) async throws {
+        let clock = environment.clock
+        var (recent, changedAt) = ([String](), clock.now)
+        while let text = try await obstacle() {
+            if !recent.contains(text) { (recent, changedAt) = (recent.suffix(64) + [text], clock.now) }
+            guard clock.now - changedAt < .seconds(command.timeout) + extra else {
+                throw ClientFailure("No progress within --timeout: \(text).", .unavailable)
+            }
+            progress.show(text)
+            await completed { done in _ = clock.schedule(after: Self.promotionPollInterval) { done(()) } }
+        }
+    }
+
+    private func failure(_ status: GRPCStatus, at address: HostPort, _ whom: String) -> ClientFailure {
+        var failure = ClientFailure(status, at: [address])
+        // The usual advice names --address, which this command lacks.
+        if status.code == .unavailable {
+            failure.text =
+                "\(status.message)\n  • Check the address, that the process runs, and whether it needs --tls-ca."
+        }
+        failure.text = "Cannot use \(whom) at \(address): \(failure.text)"
+        return failure
+    }
+}

@@ -1,0 +1,96 @@
+import Logging
+import RaftoralAccess
+import RaftoralArchive
+import RaftoralBase
+import RaftoralCluster
+import RaftoralMessages
+import RaftoralNode
+import RaftoralObjectStores
+import RaftoralReactor
+import RaftoralStorage
+import RaftoralTransport
+
+/// A standby with the ports of the node that it will become. It uses that node's addresses and files from its start, so that a
+/// mistake in them shows before a promotion. Confined to the loop.
+package final class StandbyServer {
+    package let standby: Standby
+    private let configuration: NodeConfiguration
+    private let loop: EventLoop
+    private let security: Security
+
+    package init(
+        _ configuration: NodeConfiguration, clusterID: String?, security files: SecurityFiles, on loop: EventLoop,
+        logger: Logger
+    ) throws {
+        guard let archive = configuration.archive else { invariantBroken("a standby has an archive") }
+        (self.configuration, self.loop) = (configuration, loop)
+        try configuration.limits.validate()
+        try configuration.prepareOutsideCalls()
+        let environment = loop.environment(disk: FileDisk(), randomSeed: .random(in: .min ... .max))
+        security = try Security(
+            files, environment: environment, files: FileDisk(), limits: configuration.limits,
+            metrics: MetricsRegistry(), logger: logger)
+        standby = try Standby(
+            directory: configuration.dataDirectory, address: configuration.advertised(bound: configuration.address),
+            clusterID: clusterID, store: try ObjectStores.open(archive.location, on: loop),
+            keys: try ArchiveKeys(file: archive.keyFile, acceptsPlain: archive.isPlain, disk: FileDisk()),
+            machines: Node.machines(limits: configuration.limits) { logger.info("\($0)") }, environment: environment,
+            limits: configuration.limits)
+    }
+
+    package func reloadSecurityFiles() { security.tick() }
+
+    /// As `Standby.run`. The ports are free again when it returns.
+    /// - Parameter onListening: gets the address of the admin server. It is not called for a directory that is promoted already.
+    package func run(adminAddress: HostPort?, willServe: Bool, onListening: (HostPort?) -> Void) async throws
+        -> NodeIdentity?
+    {
+        defer { security.close() }
+        if standby.report.phase == .promoted { return try await standby.run() }
+        let (server, network) = (makeServer(willServe: willServe), security.environment.network)
+        defer { server.drain(grace: 0) { withExtendedLifetime(server) {} } }
+        let listener: any Listener
+        do throws(NetworkError) {
+            listener = try network.listen(on: configuration.address) { server.accept($0) }
+        } catch {
+            throw NodeError.cannotBind(error)
+        }
+        defer { listener.close() }
+        var admin: AdminServer?
+        do throws(NetworkError) {
+            if let adminAddress {
+                admin = try AdminServer(on: loop, address: adminAddress, limits: configuration.limits.admin)
+            }
+        } catch {
+            throw NodeError.cannotBindAdmin(error)
+        }
+        defer { admin?.close() }
+        admin?.standby = standby
+        onListening(admin?.address)
+        return try await standby.run()
+    }
+
+    private func makeServer(willServe: Bool) -> GRPCServer {
+        let limits = configuration.limits.wire.fittingDescriptors(configuration.limits.reactor)
+        let server = GRPCServer(clock: loop.clock, turns: loop.turns, limits: limits)
+        // Workers may know this address already. They try again after this status, but would end after `UNIMPLEMENTED`.
+        let refusal = GRPCStatus(.unavailable, "this is a standby, which serves only after 'raftoral standby promote'")
+        for method in Method.all { server.unary(method.path) { call, _ in call.fail(refusal) } }
+        server.unary(StandbyReport.methodPath) { [standby] call, _ in
+            var report = standby.report
+            report.willServe = willServe
+            call.respond(report.encoded)
+            standby.hurry()
+        }
+        server.setPolicies { path in
+            var policy = RoutePolicy()
+            policy.dismissal = path == StandbyReport.methodPath ? .stays : .fails
+            return policy
+        }
+        server.dismissal = refusal
+        server.authorize = { [access = security.access] in
+            access?.refusal(of: $0, needing: $0.path == StandbyReport.methodPath ? .admin : .anyone)
+        }
+        return server
+    }
+}

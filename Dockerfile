@@ -1,7 +1,7 @@
 # docker build -t raftoral .
 #
 # Built with the toolchain's image, run on a small one: the program carries the Swift runtime and its C libraries, and
-# needs nothing but the C and C++ runtime libraries of Debian. With --allow-url it also loads libcurl.
+# needs nothing but the C and C++ runtime libraries of Debian. With --allow-url or an archive in S3 it also loads libcurl.
 FROM swift:6.3-bookworm AS build
 WORKDIR /src
 COPY . .

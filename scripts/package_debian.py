@@ -20,6 +20,9 @@ COPIES = {
     "lib/systemd/system/raftoral.service": "deploy/raftoral.service",
     "lib/systemd/system/raftoral-backup.service": "deploy/raftoral-backup.service",
     "lib/systemd/system/raftoral-backup.timer": "deploy/raftoral-backup.timer",
+    "lib/systemd/system/raftoral-verify.service": "deploy/raftoral-verify.service",
+    "lib/systemd/system/raftoral-verify.timer": "deploy/raftoral-verify.timer",
+    "usr/libexec/raftoral/verify": "deploy/verify.sh",
     "usr/libexec/raftoral/backup": "deploy/backup.sh",
     "usr/share/lintian/overrides/raftoral": "deploy/debian/lintian-overrides",
     f"{DOC}/examples/hello.py": "Examples/Python/hello.py",
@@ -102,7 +105,7 @@ def build_debian(program: Program, folder: Path) -> Path:
         "Installed-Size": sum(len(data) // 1024 + 1 for data in installed.values()),
         # The unit reloads by the kill of procps. Schedules read their time zones from tzdata.
         "Depends": f"{shared_libraries(program)}, adduser, procps, tzdata",
-        # A node with --allow-url loads libcurl.
+        # A node with --allow-url or an archive in S3 loads libcurl.
         "Recommends": "ca-certificates, libcurl4",
         "Built-Using": ", ".join(sources(program)),
         "Section": "net",

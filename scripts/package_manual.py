@@ -19,10 +19,13 @@ A flag beats the environment, which beats the file of \-\-config or RAFTORAL_CON
 .TP
 .B TEMPORAL_ADDRESS, TEMPORAL_NAMESPACE, TEMPORAL_API_KEY, TEMPORAL_TLS_*
 Client commands take them as Temporal's SDKs do.
+.TP
+.B AWS_*
+The endpoint, region and credentials of an archive in S3.
 .SH FILES
 .TP
 .I /etc/raftoral/raftoral.conf
-The settings of raftoral.service and raftoral\-backup.service.
+The settings of raftoral.service, raftoral\-backup.service and raftoral\-verify.service.
 .TP
 .I /usr/share/doc/raftoral/docs
 The manual. Begin with README.md.

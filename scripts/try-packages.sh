@@ -39,7 +39,7 @@ SCRIPT
 "$(scripts/venv.sh Examples)" -m pip download --quiet --disable-pip-version-check --only-binary :all: --python-version 3.11 \
     --dest "$root/root/sdk" -r Examples/Python/requirements.txt
 
-echo "── the example, the service's command, a backup; upgrade, remove and purge"
+echo "── the example, the service's command, a backup, the weekly check; upgrade, remove and purge"
 inside --net <<'SCRIPT'
 python3 -m venv worker
 worker/bin/pip install --quiet --no-index sdk/*.whl
@@ -48,10 +48,15 @@ cp /usr/share/doc/raftoral/examples/hello.py .
 
 cd /
 start=$(sed -n 's/^ExecStart=\(.*\) $RAFTORAL_FLAGS/\1/p' /lib/systemd/system/raftoral.service)
+install -d -o raftoral /srv/raftoral-archive
+export RAFTORAL_ARCHIVE=/srv/raftoral-archive RAFTORAL_ARCHIVE_PLAIN=true
 setpriv --reuid raftoral --regid raftoral --init-groups $start --bootstrap &
 for _ in $(seq 120); do raftoral variable put color green && break; sleep 1; done
 backup=$(sed -n 's/^Environment=//p; s/^ExecStart=//p' /lib/systemd/system/raftoral-backup.service)
 runuser -u raftoral -- env $backup
+for _ in $(seq 120); do raftoral archive list && break; sleep 1; done
+verify=$(sed -n 's/^Environment=//p; s/^ExecStart=\(.*\) $RAFTORAL_FLAGS/\1/p' /lib/systemd/system/raftoral-verify.service)
+runuser -u raftoral -- env $verify | grep 'The whole log replays'
 echo '# changed' >>/etc/raftoral/raftoral.conf
 dpkg -i /root/raftoral_*.deb
 grep -x '# changed' /etc/raftoral/raftoral.conf

@@ -41,7 +41,7 @@ def test_the_debian_package_has_what_its_units_name(packages, program):
         assert os.access(root / path, os.X_OK)
     assert set(re.findall(r"/etc/\S+\.conf\b", units)) == set((root / "DEBIAN/conffiles").read_text().split())
     licenses = gzip.decompress((root / "usr/share/doc/raftoral/third-party-licenses.gz").read_bytes()).decode()
-    for part in ("The Swift runtime", "swift-log: NOTICE", "openssl 3", "sqlite3 3", "libuv1 1", "http-parser 2"):
+    for part in ("The Swift runtime", "swift-log: NOTICE", "openssl 3", "sqlite3 3", "libuv1 1", "http-parser 2", "libzstd 1"):
         assert f"=\n{part}" in licenses
 
 

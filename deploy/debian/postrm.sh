@@ -3,6 +3,7 @@
 set -e
 if [ "$1" = purge ]; then
     rm -f /etc/systemd/system/multi-user.target.wants/raftoral.service /etc/systemd/system/timers.target.wants/raftoral-backup.timer
+    rm -f /etc/systemd/system/timers.target.wants/raftoral-verify.timer
     for folder in /var/lib/raftoral /var/backups/raftoral; do
         [ ! -e "$folder" ] || rmdir "$folder" 2>/dev/null || echo "raftoral: $folder is kept. Delete it if you no longer need the data."
     done

@@ -1,5 +1,6 @@
 #!/bin/sh
 set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
-    deb-systemd-invoke stop raftoral-backup.timer raftoral-backup.service raftoral.service >/dev/null || true
+    deb-systemd-invoke stop raftoral-verify.timer raftoral-verify.service \
+        raftoral-backup.timer raftoral-backup.service raftoral.service >/dev/null || true
 fi

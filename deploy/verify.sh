@@ -1,0 +1,27 @@
+#!/bin/sh
+# verify STATE [FLAGS OF THE NODE]: verifies the archive that the node's settings or flags name, if they name one.
+# STATE is the folder of the node's state stores.
+set -eu
+[ $# -gt 0 ] || { echo "usage: $0 STATE [FLAGS OF THE NODE]" >&2; exit 64; }
+state=$1 previous=
+shift
+for word; do
+    shift
+    case $word in --archive=* | --archive-key-file=* | --archive-plain) set -- "$@" "$word" ;; esac
+    case $previous in --archive | --archive-key-file) set -- "$@" "$previous=$word" ;; esac
+    previous=$word
+done
+
+# Only the program knows all forms of its settings.
+if raftoral archive list "$@" 2>&1 | grep -F "Missing expected argument '--archive " >/dev/null; then
+    echo "The settings name no archive, so there is nothing to verify."
+    exit
+fi
+
+# The two copies of --deep may be on the node's disk, and must leave it the space for an image.
+work=${TMPDIR:-/var/tmp} needed=0
+[ ! -d "$state" ] || needed=$((3 * $(du -sm --apparent-size "$state" | cut -f 1)))
+[ "$(df -m --output=avail "$work" | tail -n 1)" -lt "$needed" ] || exec raftoral archive verify --deep "$@"
+raftoral archive verify "$@"
+echo "The log was not replayed: that needs $needed MiB in $work. Free them, or verify on another machine." >&2
+exit 1

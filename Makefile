@@ -23,7 +23,7 @@ UNOPTIMIZED ?= Generated/OperatorMessages ClientCommands
 dist simulate simulate-speed: UNOPTIMIZED =
 # These folders are compiled last, one after the other, and a plain workflow spends under 1 % of its instructions in them. A
 # cluster to try things does not wait for their optimization, unless `make build` has done it.
-LAST_FOLDERS = Features Legacy Web Node Raftoral CommandLine
+LAST_FOLDERS = Features Legacy Web Archive ObjectStores Node Raftoral CommandLine
 TRIAL_BUILD = $(MAKE) --no-print-directory program UNOPTIMIZED='$(UNOPTIMIZED) $(if $(wildcard .build/optimized),,$(LAST_FOLDERS))'
 SWIFT_BUILD = env RAFTORAL_UNOPTIMIZED='$(if $(filter release,$(CONFIGURATION)),$(UNOPTIMIZED))' \
 	scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
@@ -31,7 +31,7 @@ SWIFT_BUILD = env RAFTORAL_UNOPTIMIZED='$(if $(filter release,$(CONFIGURATION)),
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
-.PHONY: program everything fuzz public-api quick
+.PHONY: program bench-archive everything fuzz public-api quick
 .PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
@@ -77,6 +77,10 @@ bench-soak: build ## MINUTES=30 of full load on one node: do rate, p99 and memor
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/soak.py --minutes $(or $(MINUTES),30) --scale $(or $(SCALE),1)
 
+bench-archive: build ## loss, cost, extract and promotion (20 minutes, 45 GiB of disk); ROWS="loss rate", SCALE=0.01
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/archive.py --scale $(or $(SCALE),1) $(ROWS)
+
 bench-chart: ## draw docs/reference/performance.svg from the table in performance.md
 	@python3 -B Benchmarks/chart.py docs/reference/performance.md docs/reference/performance.svg
 
@@ -115,8 +119,9 @@ kills-orders: deps ## ORDERS=10000 Swift workflows while nodes are killed KILLS=
 	@RAFTORAL_ORDERS=$(or $(ORDERS),10000) RAFTORAL_ORDER_KILLS=$(or $(KILLS),100) RAFTORAL=$(BUILT)/raftoral \
 		$$(scripts/venv.sh) -m pytest -q Tests/Python/test_order_kills.py
 
-everything: build ## all features at once for SECONDS=150, while nodes are killed, replaced and restored
+everything: build ## all features at once for SECONDS=150, while nodes are killed, replaced and restored; PROMOTE=1 promotes standbys instead
 	@RAFTORAL_EVERYTHING_SECONDS=$(or $(SECONDS),150) $(if $(SEED),RAFTORAL_SEED=$(SEED)) RAFTORAL=$(BUILT)/raftoral \
+		$(if $(PROMOTE),RAFTORAL_EVERYTHING_PROMOTE=$(PROMOTE)) \
 		$$(scripts/venv.sh) -m pytest -q -s --show-capture=no Tests/Python/test_everything.py
 
 polls-temporal: build ## POLLS=10000 polls each by Go and Python clients on one connection

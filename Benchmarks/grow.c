@@ -1,4 +1,4 @@
-// grow: what it costs a server that speaks Temporal's gRPC API to hold many or large workflows. growth.py and workflows.py run it.
+// grow: what it costs a server that speaks Temporal's gRPC API to hold many or large workflows. The Python files here run it.
 //
 //   cc -O2 -o grow grow.c -lnghttp2 -lpthread        (Debian: apt-get install gcc libnghttp2-dev)
 //   ./grow [options] HOST:PORT MODE N
@@ -28,6 +28,7 @@
 //   -R RATE   begins at most so many runs a second           -S SECONDS  gives up without progress
 //   -r        starts with the policy REJECT_DUPLICATE        -t  prints figures for each tenth of the work
 //   -u        uses no sticky queue: each task has the whole history
+//   -l        prints "started ID TIME" and "ended ID TIME" for each start and end that the server acknowledges
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -55,7 +56,7 @@ static const char *address, *namespace = "default", *prefix = "grow", *dataDirec
 static long total, first, activityCount = 3, payloadBytes = 1024, signalCount = 1250, width = 2000;
 static long concurrency = 200, pollerCount = 32, queueCount = 1, connectionCount = 8, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
-static bool rejectsDuplicates, showsTenths, isSticky = true;
+static bool rejectsDuplicates, showsTenths, logsAnswers, isSticky = true;
 
 static void die(int code, const char *format, ...) {
   va_list arguments;
@@ -500,6 +501,7 @@ static void countStep(long all) {
 // ---- The client
 
 static void didSend(Call *call, Field answer) {
+  if (logsAnswers && call->status == OK && strstr(call->path, "/Start")) printf("started " ID " %.6f\n", prefix, call->run, now());
   if (!isRefused(call) && (mode == BACKLOG || mode == TERMINATE || mode == QUEUE_JOBS)) { settle(call->run, &doneCount); countStep(total); }
 }
 
@@ -704,6 +706,7 @@ static void didAnswerTask(Call *call, Field answer) {
   if (call->status != NOT_FOUND && !isRefused(call) && run) {
     lastProgress = now();
     run->stepCount += task->activityCount + task->timerCount + task->noteCount;
+    if (logsAnswers && task->isEnd) printf("ended " ID " %.6f\n", prefix, task->run, now());
     if (mode == TIMERS && task->isStart) armedCount++;
     if (mode == ENTITIES) {
       if (task->noteCount) countStep(total * signalCount);
@@ -964,7 +967,7 @@ static bool idle(void) {
 }
 
 int main(int count, char **arguments) {
-  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:o:p:q:s:w:x:D:N:P:R:S:W:rtu")) != -1;) switch (option) {
+  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:o:p:q:s:w:x:D:N:P:R:S:W:lrtu")) != -1;) switch (option) {
     case 'a': activityCount = atol(optarg); break;
     case 'b': payloadBytes = atol(optarg); break;
     case 'c': concurrency = atol(optarg); break;
@@ -982,6 +985,7 @@ int main(int count, char **arguments) {
     case 'R': runsPerSecond = atol(optarg); break;
     case 'S': patience = atol(optarg); break;
     case 'W': width = atol(optarg); break;
+    case 'l': logsAnswers = true; break;
     case 'r': rejectsDuplicates = true; break;
     case 't': showsTenths = true; break;
     case 'u': isSticky = false; break;

@@ -33,6 +33,11 @@ def free_port() -> int:
         return int(probe.getsockname()[1])
 
 
+def require_disk(folder: pathlib.Path, gibibytes: int) -> None:
+    if (free := shutil.disk_usage(folder).free / 2**30) < gibibytes:
+        raise Failed(f"the benchmark needs {gibibytes} GiB of free disk, and {folder} has {free:.1f}: free some")
+
+
 def run(*command: object) -> str:
     done = subprocess.run(list(map(str, command)), capture_output=True, text=True, check=False)
     if done.returncode != 0:
@@ -42,6 +47,8 @@ def run(*command: object) -> str:
 
 class Node:
     """A process of raftoral with default settings, but for `flags`. Leaving its `with` block ends it and deletes its data."""
+
+    subcommand: Sequence[str] = ()
 
     def __init__(
         self, program: pathlib.Path, data: pathlib.Path, *flags: object, address: str | None = None, under: Sequence[object] = ()
@@ -53,8 +60,8 @@ class Node:
         self.launch()
 
     def launch(self) -> None:
-        command = [self.program, "--address", self.address, "--admin-address", self.admin, "--data-dir", self.data, *self.flags]
-        words = list(map(str, [*self.under, *command]))
+        flags = ["--address", self.address, "--admin-address", self.admin, "--data-dir", self.data, *self.flags]
+        words = list(map(str, [*self.under, self.program, *self.subcommand, *flags]))
         with self.log.open("a") as log:
             self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
@@ -127,14 +134,14 @@ class Node:
         return total
 
     @contextlib.contextmanager
-    def joined(self, name: str) -> Iterator[Node]:
+    def joined(self, name: str, *flags: object) -> Iterator[Node]:
         """Another node of its cluster, once that has the state and votes."""
 
         def voter_count() -> int:
             return sum(replica["voter"] for replica in self.group()["replicas"])
 
         before = voter_count()
-        with Node(self.program, self.data.with_name(name), "--peers", self.address) as node:
+        with Node(self.program, self.data.with_name(name), "--peers", self.address, *flags) as node:
             wait_until("the new node votes", lambda: voter_count() > before, PATIENCE)
             yield node
 
@@ -152,7 +159,7 @@ class Node:
             try:
                 return self.call(method, *fields)
             except grpc.RpcError as error:
-                if error.code() != grpc.StatusCode.UNAVAILABLE or time.monotonic() > deadline:
+                if error.code() != grpc.StatusCode.UNAVAILABLE or time.monotonic() > deadline or self.process.poll() is not None:
                     raise Failed(f"{method}: {error.details()}") from error
             time.sleep(0.005)
 

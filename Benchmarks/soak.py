@@ -5,13 +5,12 @@ from __future__ import annotations
 
 import argparse
 import pathlib
-import shutil
 import statistics
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor, wait
 
-from growth_nodes import Failed, Node
+from growth_nodes import Failed, Node, require_disk
 from measure import PROGRAMS, ROOT, isolate, print_circumstances, resident_kibibytes, table
 from temporal_load import build_load, load
 
@@ -19,11 +18,6 @@ TOLERANCE = 0.1
 # Free space at the start, and after each minute.
 FREE_GIBIBYTES_MIN, RESERVE_GIBIBYTES = 10, 3
 TITLES = {"rate": "workflows/s", "p99": "p99 ms", "memory": "resident MiB"}
-
-
-def require_disk(folder: pathlib.Path, gibibytes: int) -> None:
-    if (free := shutil.disk_usage(folder).free / 2**30) < gibibytes:
-        raise Failed(f"the soak needs {gibibytes} GiB of free disk, and {folder} has {free:.1f}: free some")
 
 
 def measure_minute(generator: pathlib.Path, node: Node, seconds: float) -> dict[str, float]:

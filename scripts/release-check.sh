@@ -32,6 +32,7 @@ churn() { make churn; }
 temporal() { make kills-temporal && make kills-deploy && make polls-temporal && make kills-orders; }
 # Each run has another seed.
 everything() { make everything && make everything && make everything; }
+promotion() { make everything PROMOTE=1; }
 failover() {
     local python
     scripts/deps.sh haproxy iproute2 nftables && make build && python=$(scripts/venv.sh) || return
@@ -53,11 +54,11 @@ benchmarks() {
     export RAFTORAL_BENCH_SECONDS=1 RAFTORAL_BENCH_ROUNDS=1 RAFTORAL_BENCH_FAILOVERS=1
     export RAFTORAL_BENCH_ENDED=10000 RAFTORAL_BENCH_RUNNING=100 RAFTORAL_BENCH_BEHIND_MIB=64
     make deps-bench && make bench-raft && make bench-wire && make bench-cluster && make bench-durability && make bench-workflows &&
-        make bench-growth SCALE=0.01
+        make bench-growth SCALE=0.01 && make bench-archive SCALE=0.01
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn temporal everything failover ui address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate models kills churn temporal everything promotion failover ui address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

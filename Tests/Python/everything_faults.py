@@ -10,14 +10,18 @@ import time
 import raftoral_pb2 as pb
 from everything_calls import TRANSIENT
 from nodes import PATIENCE, leader_and_followers, wait_for, wait_for_voters
+from standbys import Standby, promote
 from store_checks import back_up
 from stored_runs import command
 
-FLAGS = ("--memory", "256MiB", "--min-retention", "1s", "--discovery-timeout", 300)
+FLAGS = ("--memory", "256MiB", "--min-retention", "1s")
+ARCHIVE = ("--archive", "bucket", "--archive-key-file", "key")
 ALL = range(3)
 
 
 class Cluster:
+    flags = FLAGS
+
     def __init__(self, processes, chance):
         self.processes, self.chance = processes, chance
         self.nodes, self.stopped = [None for _ in ALL], set()
@@ -33,12 +37,12 @@ class Cluster:
     def start(self, places, *flags):
         for place in places:
             port = self.nodes[place] and self.nodes[place].port
-            self.nodes[place] = self.processes.node("--data-dir", f"node-{place}", *FLAGS, *flags, port=port)
+            self.nodes[place] = self.processes.node("--data-dir", f"node-{place}", *self.flags, *flags, port=port)
         for place in places:
             self.nodes[place].wait_until_running()
 
     def join(self, places, member):
-        self.start(places, "--peers", member.address)
+        self.start(places, "--peers", member.address, "--discovery-timeout", 300)
         wait_for_voters(member, len(ALL))
 
     def stop(self, places, how=signal.SIGKILL):
@@ -94,6 +98,9 @@ class Cluster:
         self.restore_count += 1
         self.start([0])
 
+    def complete_restore(self):
+        self.join(ALL[1:], self.nodes[0])
+
     async def mistreat(self, calls, seconds):
         begin = time.monotonic()
         planned = [(begin + seconds / 4, self.replace), (begin + seconds / 2, self.restore)]
@@ -109,7 +116,7 @@ class Cluster:
             if fault == self.restore:
                 async with calls.held():
                     await asyncio.to_thread(fault, place)
-                await asyncio.to_thread(self.join, ALL[1:], self.nodes[0])
+                await asyncio.to_thread(self.complete_restore)
             else:
                 await asyncio.to_thread(fault, place)
 
@@ -131,3 +138,45 @@ class Cluster:
             for number in range(3):
                 await calls.call("DescribeWorkflowExecution", TRANSIENT, at=place, execution={"workflow_id": f"ballast-{number}"})
             await asyncio.sleep(0.7)
+
+
+class ClusterWithStandbys(Cluster):
+    """Its nodes need a lease. Three standbys follow it through the faults, and their promotion replaces the restore."""
+
+    flags = (*FLAGS, *ARCHIVE, "--archive-lag-max", "10s")
+
+    def __init__(self, processes, chance):
+        (processes.directory / "key").write_text(chance.randbytes(32).hex())
+        super().__init__(processes, chance)
+        self.standbys = [Standby(processes, *ARCHIVE, "--memory", "256MiB") for _ in ALL]
+
+    def restore(self, _):
+        """What the workers do in the last 2 s is lost. The standbys take the old addresses, as a load balancer's name would move."""
+        index, folder = max(node.group().applied_index for node in self.nodes), self.processes.directory
+        for standby in self.standbys:
+            standby.wait_until_following(index)
+        (folder / "bucket").rename(folder / "away")
+        time.sleep(2)
+        self.destroy(ALL)
+        (folder / "away").rename(folder / "bucket")
+        for place, standby in enumerate(self.standbys):
+            standby.end()
+            data = standby.data_dir.rename(folder / f"node-{place}")
+            self.nodes[place] = Standby(self.processes, *self.flags, data_dir=data, port=self.nodes[place].port)
+        for standby in self.nodes:
+            standby.wait_until_following(index)
+        # Attempts of the lost time still begin on workers for a moment.
+        time.sleep(1)
+        self.restore_count += 1
+        print(promote(self.processes, self.nodes, *ARCHIVE))
+
+    def complete_restore(self):
+        wait_for_voters(self.nodes[0].wait_until_running(), len(ALL))
+
+    def verify_archive(self):
+        """Of the old cluster and of the new one."""
+        old, new = (self.processes.directory / "bucket").glob("*/1/log")
+        for log in (old, new):
+            code, out, err = self.processes.run("archive", "verify", "--deep", "--cluster", log.parts[-3], *ARCHIVE, within=900)
+            assert code == 0, out + err
+            print(out)

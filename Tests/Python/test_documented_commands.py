@@ -22,7 +22,8 @@ SMALLEST = {
 LONGER = {
     "kills": ("test_kill_nine.py", {"ROUNDS": "RAFTORAL_KILL_ROUNDS", "SEED": "RAFTORAL_SEED"}),
     "churn": ("test_membership_churn.py", {"ROUNDS": "RAFTORAL_CHURN_ROUNDS", "SEED": "RAFTORAL_CHURN_SEED"}),
-    "everything": ("test_everything.py", {"SECONDS": "RAFTORAL_EVERYTHING_SECONDS", "SEED": "RAFTORAL_SEED"}),
+    "everything": (
+        "test_everything.py", {"SECONDS": "RAFTORAL_EVERYTHING_SECONDS", "SEED": "RAFTORAL_SEED", "PROMOTE": "RAFTORAL_EVERYTHING_PROMOTE"}),
     "kills-deploy": ("test_deploy_kills.py", {"ORDERS": "RAFTORAL_DEPLOY_CALLERS", "KILLS": "RAFTORAL_DEPLOY_KILLS"}),
     "kills-temporal": ("test_temporal_kills.py", {"ORDERS": "RAFTORAL_TEMPORAL_ORDERS", "KILLS": "RAFTORAL_TEMPORAL_KILLS"}),
     "polls-temporal": ("test_temporal_polls.py", {"POLLS": "RAFTORAL_TEMPORAL_POLLS"}),

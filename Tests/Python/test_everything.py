@@ -2,6 +2,7 @@
 
 Stories with known outcomes run side by side. Meanwhile nodes are killed, frozen, made to evict their runs and restarted all at once.
 One is replaced by an empty one. In the middle the cluster is destroyed and restored from a backup, while its workers keep running.
+With PROMOTE=1, standbys take over instead.
 """
 
 import asyncio
@@ -14,7 +15,7 @@ import pytest
 import raftoral_pb2 as pb
 import store_checks
 from everything_calls import Calls, Code, eventually, unique
-from everything_faults import ALL, Cluster
+from everything_faults import ALL, Cluster, ClusterWithStandbys
 from everything_stories import STORIES
 from everything_workers import Workers
 from nodes import PATIENCE, wait_for
@@ -22,6 +23,7 @@ from recorded_run import span
 
 SECONDS = float(os.environ.get("RAFTORAL_EVERYTHING_SECONDS", "0"))
 SEED = int(os.environ.get("RAFTORAL_SEED") or random.randrange(10**6))
+PROMOTES = os.environ.get("RAFTORAL_EVERYTHING_PROMOTE", "0") != "0"
 LIMITED_COUNT_MAX = 12
 LIMITS = [
     {"workflow_type": "Limited", "count": LIMITED_COUNT_MAX}, {"workflow_type": "Limited", "count": 5, "attribute": "Customer"},
@@ -134,4 +136,7 @@ async def supervise(cluster):
 @pytest.mark.skipif(not SECONDS, reason="RAFTORAL_EVERYTHING_SECONDS is not set: make everything")
 def test_every_story_has_its_outcome_and_the_replicas_agree(processes):
     print("seed", SEED)
-    asyncio.run(supervise(Cluster(processes, random.Random(SEED))))
+    cluster = (ClusterWithStandbys if PROMOTES else Cluster)(processes, random.Random(SEED))
+    asyncio.run(supervise(cluster))
+    if PROMOTES:
+        cluster.verify_archive()

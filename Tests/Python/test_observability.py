@@ -18,6 +18,7 @@ from grpc_reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 
 from nodes import Processes, failure, free_port, wait_for
+from standbys import Standby
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 PATIENCE = 90
@@ -106,8 +107,14 @@ def test_metrics_tell_what_happens(node):
     assert after["process_start_time_seconds"] > 1e9
 
 
-def test_every_metric_of_dashboard_and_alerts_exists(node):
-    names = set(re.findall(r"^# TYPE (\S+)", ask(node, "/metrics")[2], re.M))
+def test_every_metric_of_dashboard_and_alerts_exists(node, processes):
+    archive = ("--archive", "bucket", "--archive-plain")
+    archiving = admin_node(processes, "--bootstrap", *archive).wait_until_running()
+    standby = Standby(processes, *archive).wait_until_following()
+    text = ask(node, "/metrics")[2] + ask(archiving, "/metrics")[2] + standby.page("/metrics")
+    # Prometheus sets these labels, and would rename ours.
+    assert not re.findall(r'.*[{,](?:job|instance)=".*', text)
+    names = set(re.findall(r"^# TYPE (\S+)", text, re.M))
     # Only with TLS, where there are peers, or on a leader with followers.
     names |= {
         "raftoral_tls_certificate_expiry_seconds", "raftoral_tls_handshakes_total",

@@ -79,6 +79,47 @@ groups:
         annotations:
           summary: "No node has sent a backup for 2 days"
           runbook: docs/operating/monitoring.md#raftoralbackupold
+      - alert: RaftoralArchiveOld
+        expr: min by (job) (raftoral_archive_age_seconds unless on (job, instance) raftoral_cluster_stopped == 1) > 30
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "a disaster would lose the last {{ $value | humanizeDuration }}: the archive is behind"
+          runbook: docs/operating/monitoring.md#raftoralarchiveold
+      - alert: RaftoralArchiveFails
+        expr: sum by (job, work) (increase(raftoral_archive_failures_total[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "the archive keeps failing: {{ $labels.work }}"
+          runbook: docs/operating/monitoring.md#raftoralarchivefails
+      - alert: RaftoralArchiveGap
+        expr: sum by (job) (increase(raftoral_archive_gaps_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "the archive has a new gap, whose times cannot be restored"
+          runbook: docs/operating/monitoring.md#raftoralarchivegap
+      - alert: RaftoralNoLease
+        expr: raftoral_lease_held == 0 unless on (job, instance) raftoral_cluster_stopped == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses calls, because it has no lease"
+          runbook: docs/operating/monitoring.md#raftoralnolease
+      - alert: RaftoralClusterStopped
+        expr: raftoral_cluster_stopped == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} belongs to a cluster that has stopped in favor of its standby"
+          runbook: docs/operating/monitoring.md#raftoralclusterstopped
+      - alert: RaftoralStandbyBehind
+        expr: raftoral_standby_lag_seconds > 60 or raftoral_standby_last_contact_seconds > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "the standby {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
+          runbook: docs/operating/monitoring.md#raftoralstandbybehind
       - alert: RaftoralNodeDown
         expr: up{job="raftoral"} == 0
         for: 1m

@@ -56,7 +56,7 @@ let tests: KeyValuePairs = [
     "Reactor": "Transport",
     "Messages": "TestMessages EngineMessages OperatorMessages Cluster", "Access": "",
     "Router": "Reactor OperatorMessages",
-    "Cluster": "", "Engine": "EngineTrace",
+    "Cluster": "", "Archive": "", "Engine": "EngineTrace",
     "Runtime": "Engine",
     "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Legacy": "Features StorageTesting",
     "Raftoral": "",

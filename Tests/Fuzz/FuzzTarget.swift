@@ -21,7 +21,7 @@ public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
 }
 
 enum FuzzTarget: String, CaseIterable {
-    case http2, grpc, gzip, messages, requests, peers, snapshots, log, filters, schedules, http1, json
+    case http2, grpc, gzip, messages, requests, peers, snapshots, log, archive, filters, schedules, http1, json
 
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
@@ -43,6 +43,7 @@ enum FuzzTarget: String, CaseIterable {
         case .peers: stepPeerMessage(bytes)
         case .snapshots: if bytes.first == 0 { restoreSnapshot(bytes) } else { assembleSnapshots(bytes) }
         case .log: decodeLog(bytes)
+        case .archive: FuzzArchive.read(bytes)
         case .filters: FuzzFilters.search(bytes)
         case .schedules: FuzzSchedules.read(bytes)
         case .http1: FuzzConnection.serveHTTP1(bytes)

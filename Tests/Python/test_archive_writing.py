@@ -1,0 +1,146 @@
+"""What nodes write to an archive, as docs/internals/archive-format.md describes it, on good and bad days."""
+
+import io
+import json
+import shutil
+import signal
+from types import SimpleNamespace
+
+import pytest
+import raftoral_pb2 as pb
+import zstandard
+from cryptography.hazmat.primitives.ciphers.aead import AESGCM
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+from http_client import metric
+from nodes import free_port, leader_and_followers, wait_for
+
+KEY = bytes(range(32))
+ENTRIES, GAP = 1, 2
+
+
+def read_object(path):
+    data = path.read_bytes()
+    rest = io.BytesIO(data)
+
+    def varint():
+        byte = rest.read(1)[0]
+        return byte if byte < 128 else byte - 128 + (varint() << 7)
+
+    assert rest.read(12) == b"RAFTARCH\1\0\0\0"
+    assert str(path).endswith(rest.read(varint()).decode())
+    kind, (first, last, *_) = rest.read(1)[0], [varint() for _ in range(11)]
+    before, after, _ = rest.read(8), rest.read(8), rest.read(8)
+    *_, key_id, salt = [rest.read(varint()) for _ in range(5)]
+    size = varint()
+    assert key_id == HKDF(SHA256(), 8, bytes(32), b"raftoral key id").derive(KEY)
+    secret = HKDF(SHA256(), 44, salt, b"raftoral object").derive(KEY)
+    body = zstandard.decompress(AESGCM(secret[:32]).decrypt(secret[32:], data[rest.tell() : -4], data[: rest.tell()]))
+    assert len(body) == size
+    return SimpleNamespace(kind=kind, first=first, last=last, before=before, after=after, body=body)
+
+
+class Archive:
+    def __init__(self, directory):
+        self.folder, self.away = directory / "archive", directory / "away"
+        (directory / "key").write_text(KEY.hex())
+        self.flags = ("--archive", self.folder, "--archive-key-file", directory / "key", "--admin-address", "127.0.0.1:0")
+
+    def links(self):
+        links = [read_object(path) for path in sorted(self.folder.glob("*/1/log/*"))]
+        assert [(link.first, link.before) for link in links[1:]] == [(link.last + 1, link.after) for link in links[:-1]]
+        return links
+
+    def entries_without_gap(self):
+        first, *rest = self.links()
+        assert (first.kind, {link.kind for link in rest}) == (GAP, {ENTRIES})
+        return b"".join(link.body for link in rest)
+
+
+@pytest.fixture
+def archive(tmp_path):
+    return Archive(tmp_path)
+
+
+def put(node, value):
+    node.variables.Put(pb.PutRequest(key="key", value=value), timeout=60)
+
+
+def wait_until_archived(node):
+    applied = node.group().applied_index
+    wait_for("the archive has everything", lambda: metric(node, "raftoral_archive_index") >= applied)
+
+
+def status(processes, node):
+    return json.loads(processes.run("status", "--address", node.address, "--output", "json")[1])
+
+
+def test_the_chain_continues_under_another_leader(processes, archive):
+    leader, (other, _) = leader_and_followers(processes.cluster(3, *archive.flags))
+    wait_until_archived(other)
+    put(leader, b"under the first leader")
+    leader.end()
+    put(other, b"under the second leader")
+    wait_until_archived(other)
+    entries = archive.entries_without_gap()
+    assert b"under the first leader" in entries and b"under the second leader" in entries
+    assert read_object(next(archive.folder.glob("*/1/image/*/0"))).body.startswith(b"SQLite format 3")
+    assert status(processes, other)["archiveMilliseconds"] > 0
+
+
+def test_an_outage_and_a_crash_leave_no_gap(processes, archive):
+    (node,) = processes.cluster(1, *archive.flags)
+    wait_until_archived(node)
+    archived = node.group().applied_index
+    archive.folder.rename(archive.away)
+    for number in range(200):
+        put(node, b"value %d." % number + bytes(900_000))
+    wait_for("only the disk has the first entries", lambda: node.group().first_index > archived + 5)
+    wait_for("a warning", lambda: "cannot upload entries" in str(status(processes, node)["notes"]))
+    node.end()
+    archive.away.rename(archive.folder)
+    node = processes.node(*archive.flags, port=node.port).wait_until_running()
+    put(node, b"after the crash")
+    wait_until_archived(node)
+    entries = archive.entries_without_gap()
+    position = 0
+    for number in range(200):
+        position = entries.index(b"value %d." % number, position)
+    assert status(processes, node)["notes"] == []
+
+
+def test_an_older_copy_of_the_disks_does_not_continue_the_chain(processes, archive, tmp_path):
+    def run(name, count):
+        node = processes.node("--bootstrap", "--data-dir", name, *archive.flags, port=port).wait_until_running()
+        for number in range(count):
+            put(node, f"{name} {number}".encode())
+        return node
+
+    port = free_port()
+    for copy in ("early", "late"):
+        node = run("original", 5)
+        wait_until_archived(node)
+        put(node, copy.encode() + b" shutdown")
+        node.send(signal.SIGTERM)
+        assert node.wait() == 0
+        shutil.copytree(tmp_path / "original", tmp_path / copy)
+    before = archive.entries_without_gap()
+    assert b"late shutdown" in before
+    node = run("early", 30)
+    wait_for("a warning", lambda: "it has other entries than this cluster" in str(status(processes, node)["notes"]))
+    assert archive.entries_without_gap() == before
+
+
+@pytest.mark.parametrize(
+    ("flags", "message"),
+    [
+        ("--archive a", "--archive-plain"),
+        ("--archive-keep 7d", "need --archive"),
+        ("--archive a --archive-plain --archive-lag-max 3s", "from 4s to 24h"),
+        ("--archive a --archive-plain --archive-lag-max 25h", "from 4s to 24h"),
+        ("--archive a --archive-key-file absent", "openssl rand"),
+    ],
+)
+def test_wrong_flags_are_refused_at_the_start(processes, flags, message):
+    code, _, errors = processes.run("--address", "127.0.0.1:0", "--bootstrap", *flags.split())
+    assert code != 0 and message in errors

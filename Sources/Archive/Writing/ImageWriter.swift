@@ -9,6 +9,7 @@ final class ImageWriter {
         let name: ImageName
         var manifest: ObjectHeader
         var offset: UInt64 = 0
+        var checksum: UInt32 = 0
         var progressAt: Nanoseconds
 
         init(_ file: LocalImage, _ name: ImageName, _ manifest: ObjectHeader, now: Nanoseconds) {
@@ -117,10 +118,18 @@ final class ImageWriter {
             guard !part.isEmpty else { throw .storage(.closed) }
             let name = chain.names.part(upload.manifest.partCount, of: upload.name)
             _ = try await chain.create(name, ObjectHeader(.imagePart)) { part }
+            upload.checksum = await chain.work.run { [sum = upload.checksum] in
+                StateFiles.checksumOf(part, continuing: sum)
+            }
             guard self.upload === upload else { return }
             (upload.offset, upload.progressAt) = (upload.offset + UInt64(part.count), node.clock.now)
             upload.manifest.partCount += 1
             report.update(upload.offset, of: upload.file.byteCount)
+        }
+        // Pruning trusts a manifest, and deletes the images before it.
+        guard upload.checksum == upload.file.checksum else {
+            throw .storage(
+                .damaged(file: "the copy of the state store", offset: 0, reason: "it changed during its upload"))
         }
         _ = try await chain.create(chain.names.manifest(of: upload.name), upload.manifest) { [] }
         self.upload.take()?.file.remove()

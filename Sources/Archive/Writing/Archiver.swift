@@ -111,7 +111,7 @@ package final class Archiver: GroupService {
         for (name, job) in [("log", logJob), ("image", imageJob), ("prune", pruneJob)] {
             exposition.counter(
                 "raftoral_archive_failures_total", "Failed attempts to update the archive.", job.failureCount,
-                [("job", name)])
+                [("work", name)])
         }
     }
 }

@@ -53,7 +53,7 @@ let imports: KeyValuePairs = [
 /// Each folder Tests/NAMETests, and the modules that it needs besides NAME and those below it.
 let tests: KeyValuePairs = [
     "Base": "", "Telemetry": "", "Raft": "RaftTrace", "Storage": "Reactor StorageTesting", "Transport": "",
-    "Reactor": "Transport",
+    "Reactor": "Transport", "ObjectStores": "",
     "Messages": "TestMessages EngineMessages OperatorMessages Cluster", "Access": "",
     "Router": "Reactor OperatorMessages",
     "Cluster": "", "Archive": "", "Engine": "EngineTrace",

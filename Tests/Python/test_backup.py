@@ -1,6 +1,9 @@
 """Backup of a running cluster, and a new cluster of another size out of it."""
 
+import json
+import os
 import sqlite3
+import subprocess
 import threading
 
 import grpc
@@ -198,3 +201,30 @@ def test_the_views_show_the_workflows_of_both_kinds_and_all_namespaces(processes
     loaded.node = processes.node("--data-dir", "new", port=port).wait_until_running()
     assert "retention 30d" in loaded.command("namespace", "describe", "shop")
     assert "run-0" in loaded.command("workflow", "list", "--namespace", "shop")
+
+
+def test_a_backup_streams_to_a_pipe_but_not_to_a_terminal(processes, tmp_path):
+    node = processes.node("--bootstrap", "--data-dir", "old").wait_until_running()
+    for number in range(15):
+        put(node, f"key-{number}", "x" * 200_000, request=str(number))
+
+    def stream(out, *flags):
+        command = [processes.program, "backup", "--address", node.address, "--out", "-", *flags]
+        return subprocess.run(command, cwd=tmp_path, stdout=out, stderr=subprocess.PIPE, timeout=120, check=False)
+
+    (keyboard, terminal), (reader, writer) = os.openpty(), os.pipe()
+    os.close(reader)
+    for out, words in (terminal, b"is a terminal"), (writer, b"The backup is incomplete"):
+        done = stream(out)
+        os.close(out)
+        assert done.returncode == 1 and words in done.stderr, done.stderr
+    os.close(keyboard)
+    done = stream(subprocess.PIPE, "--output", "json")
+    progress, brace, summary = done.stderr.partition(b"{")
+    assert done.returncode == 0 and b"% of" in progress and not (tmp_path / "-").exists(), done.stderr
+    assert json.loads(brace + summary)["byteCount"] == len(done.stdout)
+    (tmp_path / "backup").write_bytes(done.stdout)
+    node.end()
+    code, _, errors = processes.run("restore", "--from", "backup", "--data-dir", "new", "--address", node.address)
+    assert code == 0, errors
+    assert get(processes.node("--data-dir", "new", port=node.port).wait_until_running(), "key-14").value == b"x" * 200_000

@@ -260,7 +260,7 @@ if Context.environment["RAFTORAL_REFERENCE"] != nil {
 
 // `make fuzz` only: libFuzzer brings its own `main`, so that nothing else can be built with it.
 if Context.environment["RAFTORAL_FUZZ"] != nil {
-    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web Simulator")
+    let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web Simulator ObjectStores")
     fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
     package.targets.append(fuzzer)
     for target in package.targets where target.type == .regular { target.swiftSettings? += [.unsafeFlags(wholeModule)] }

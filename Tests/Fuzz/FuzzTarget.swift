@@ -22,6 +22,7 @@ public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
 
 enum FuzzTarget: String, CaseIterable {
     case http2, grpc, gzip, messages, requests, peers, snapshots, log, archive, filters, schedules, http1, json
+    case s3, profiles
 
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
@@ -36,6 +37,8 @@ enum FuzzTarget: String, CaseIterable {
     func run(_ bytes: UnsafeRawBufferPointer) {
         switch self {
         case .http2: FuzzConnection.serve(bytes)
+        case .s3: FuzzObjectStores.readAnswer(bytes)
+        case .profiles: FuzzObjectStores.readProfiles(bytes)
         case .grpc: readMessages(bytes)
         case .gzip: FuzzConnection.serveCompressed(bytes)
         case .messages: decodeMessages(bytes)

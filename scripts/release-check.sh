@@ -47,6 +47,15 @@ ui() {
     "$python" -m pip install --quiet --disable-pip-version-check playwright || return
     "$python" "$folder/official_ui.py" .build/release/raftoral --temporal .venv/bin/temporal --only '^(?!button-cancel$)'
 }
+seaweedfs() {
+    local python weed=${RAFTORAL_SEAWEEDFS:-$PWD/.build/seaweedfs/bin/weed}
+    [ -x "$weed" ] || micromamba create --yes --prefix "$PWD/.build/seaweedfs" --channel conda-forge seaweedfs=4.18 || {
+        echo "seaweedfs: install micromamba, or set RAFTORAL_SEAWEEDFS to the absolute path of weed" >&2
+        return 1
+    }
+    make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_SEAWEEDFS=$weed "$python" -m pytest -q Tests/Python/test_archive_s3.py
+}
 address() { make test-asan; }
 thread() { make test-tsan; }
 # Whether they run, not what they measure.
@@ -58,7 +67,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn temporal everything promotion failover ui address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate models kills churn temporal everything promotion failover ui seaweedfs address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -85,7 +85,7 @@ class Store(contextlib.AbstractContextManager):
         import boto3
 
         with mock.patch.dict(os.environ, environment(self.variables), clear=True):
-            return boto3.Session().client(service, endpoint_url=self.endpoint)
+            return boto3.Session().client(service, REGION, endpoint_url=self.endpoint)
 
 
 class Moto(Store):
@@ -134,6 +134,14 @@ class SeaweedFS(Store):
         flags += " -s3 -s3.config=s3.json -s3.port.iceberg=0 -s3.localSocket=s3.sock -filer.localSocket=filer.sock"
         command = [program, "server", *flags.split(), *(f"-{name}={port}" for name, port in ports.items())]
         super().__init__(command, folder, ports["s3.port"])
+
+    def _prepare(self):
+        from nodes import wait_for
+
+        super()._prepare()
+        # A new master pauses for up to 15 s after its first volume, and writes may hang meanwhile.
+        self.s3.put_object(Bucket=self.bucket().removeprefix("s3://"), Key="first", Body=b"1")
+        wait_for("SeaweedFS creates more volumes", lambda: len(list(self._log.parent.glob("*.dat"))) > 1)
 
 
 class FaultyProxy(http.server.ThreadingHTTPServer):

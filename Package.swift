@@ -56,7 +56,7 @@ let tests: KeyValuePairs = [
     "Reactor": "Transport", "ObjectStores": "",
     "Messages": "TestMessages EngineMessages OperatorMessages Cluster", "Access": "",
     "Router": "Reactor OperatorMessages",
-    "Cluster": "", "Archive": "", "Engine": "EngineTrace",
+    "Cluster": "", "Archive": "Reactor", "Engine": "EngineTrace",
     "Runtime": "Engine",
     "Workflows": "Reactor Features", "Features": "StorageTesting EngineTrace", "Legacy": "Features StorageTesting",
     "Raftoral": "",

@@ -110,12 +110,15 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     private(set) var leaderCount = 0
     /// Told of everybody who begins to lead a group.
     var onLeader: (NodeID) -> Void = { _ in }
+    var onViolation: (_ invariant: String, _ detail: String) -> Void = { _, _ in }
+    var onLeaseCheckPassed: (NodeID) -> Void = { _ in }
 
     init(world: SimulatedWorld) { self.world = world }
 
     func fail(_ invariant: String, _ detail: String) {
         guard violation == nil else { return }
         violation = Violation(invariant: invariant, detail: detail, step: world.stepCount, time: world.now)
+        onViolation(invariant, detail)
     }
 
     // MARK: - Lives
@@ -358,6 +361,8 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
             fail("log matching", "group \(group), index \(index): the snapshot on node \(node) is of another history")
         }
     }
+
+    func passedLeaseCheck(node: NodeID) { onLeaseCheckPassed(node) }
 
     func guessedTime(node: NodeID) { guessedTimeAt = world.now }
 

@@ -25,7 +25,7 @@ final class NodeConnection {
 
     private func connected() -> GRPCChannel? {
         if let channel { return channel }
-        guard let target = random.pick(simulation.active.map(\.address)) else { return nil }
+        guard let target = random.pick(simulation.addresses) else { return nil }
         let new = GRPCChannel(
             network: environment.network, clock: environment.clock, turns: environment.turns, target: target,
             limits: WireLimits(), random: SeededRandom(seed: random.next()))

@@ -105,8 +105,7 @@ final class SimulatedClient {
 
     /// A connection to any node that may be there.
     private func anyNode() -> NodeClient? {
-        let hosts = simulation.members.filter { $0.state != .empty && $0.state != .removed }.map(\.address)
-        guard let target = random.pick(hosts) else { return nil }
+        guard let target = random.pick(simulation.addresses) else { return nil }
         if let known = connections[target.description] { return known }
         let client = NodeClient(
             environment: environment, limits: WireLimits(), target: target, random: SeededRandom(seed: random.next()))

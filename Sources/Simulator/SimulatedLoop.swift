@@ -66,6 +66,13 @@ public final class SimulatedLoop: @unchecked Sendable {
         wake()
     }
 
+    /// Runs `body` as a task on this loop.
+    func run(_ body: @escaping () async -> Void) {
+        struct Body { let run: () async -> Void }
+        let bound = LoopBound(Body(run: body), to: self)
+        start { await bound.value.run() }
+    }
+
     private func wake() {
         guard phase == .running, !isTurnScheduled else { return }
         isTurnScheduled = true

@@ -20,7 +20,9 @@ final class SimulatedMember {
     private(set) var loop: SimulatedLoop?
     private(set) var node: Node?
     private(set) var nodeID: NodeID?
+    private(set) weak var cluster: Cluster?
     private var machineDisk: MachineDisk?
+    private var store: SimulatedBucket.Client?
     private var life = 0
     private let driftPartsPerMillion: Int64
     private var wallOffsetMilliseconds: Int64
@@ -38,9 +40,9 @@ final class SimulatedMember {
     init(slot: Int, simulation: Simulation) {
         self.slot = slot
         self.simulation = simulation
-        host = "n\(slot + 1)"
+        host = "\(simulation.standbys == nil ? "n" : "s")\(slot + 1)"
         log = EventLog(world: simulation.world)
-        random = simulation.world.random("member \(slot)")
+        random = simulation.world.random("\(simulation.standbys == nil ? "member" : "standby") \(slot)")
         disk = FaultDisk(seed: random.next())
         let drift = Int64(simulation.profile.driftPartsPerMillionMax)
         driftPartsPerMillion = drift == 0 ? 0 : Int64.random(in: -drift...drift, using: &random)
@@ -53,6 +55,7 @@ final class SimulatedMember {
 
     var address: HostPort { HostPort(host: host, port: port) }
     var isUp: Bool { state == .running || state == .starting }
+    var workflowGroup: GroupObservation? { node?.observedGroups.first { $0.id == .firstWorkflows } }
 
     // MARK: - Life
 
@@ -69,6 +72,7 @@ final class SimulatedMember {
         let machineDisk = MachineDisk(disk, liesAboutSync: simulation.options.bugs.contains(.lyingDisk))
         self.loop = loop
         self.machineDisk = machineDisk
+        store = simulation.archive.map { SimulatedBucket.Client($0.bucket, on: loop) }
         state = .starting
         if let nodeID { simulation.checker.lifeBegins(nodeID) }
         let interface = simulation.network.interface(of: loop)
@@ -91,10 +95,18 @@ final class SimulatedMember {
 
     private func run(_ configuration: NodeConfiguration, _ environment: Environment, _ life: Int) async {
         let logger = Logger(label: host) { [log] _ in EventLogHandler(log: log) }
+        if let standbys = simulation.standbys {
+            guard let store, await standbys.follow(on: self, configuration, environment, store) else { return }
+        }
+        let wire: (Cluster) -> Void = { [self, store] in
+            cluster = $0
+            WebServer.start(in: $0, logger: logger)
+            if let store { simulation.archive?.startArchiver(in: $0, store: store, on: host) }
+        }
         do throws(NodeError) {
             let started = try await Node.start(
                 configuration, environment: environment, registry: simulation.registry, logger: logger,
-                report: { _ in }, wire: { WebServer.start(in: $0, logger: logger) })
+                report: { _ in }, wire: wire)
             guard life == self.life, state == .starting else { return started.abandon() }
             state = .running
             node = started
@@ -159,6 +171,8 @@ final class SimulatedMember {
         } lastRites: {
             ended?.onStop = { _ in }
             ended?.abandon()
+            simulation.standbys?.stop(on: self)
+            store.take()?.abandon()
         }
     }
 

@@ -1,3 +1,4 @@
+import RaftoralCluster
 import RaftoralEngine
 import RaftoralMessages
 import RaftoralModel
@@ -25,6 +26,15 @@ extension Simulation {
                     default: self?.record(command)
                     }
                 }))
+    }
+
+    /// The engine never sees these entries, so they are taken from the applied log.
+    func recordFenceEntries() {
+        for entry in checker.entries where entry.kind == .normal {
+            guard let envelope = try? ProposalEnvelope(decoding: entry.data), let content = FenceEntry(envelope.payload)
+            else { continue }
+            record(content, of: "FenceEntry")
+        }
     }
 
     private func record(_ command: ExecutionCommand) {

@@ -82,6 +82,8 @@ extension Simulation {
     private func pickByte(on victim: SimulatedMember, _ choice: inout SeededRandom) -> (path: String, offset: UInt64)? {
         let newestSegment = victim.disk.paths.last { $0.hasSuffix(".log") && hasContent(victim, $0) }
         let bytes = victim.disk.paths.compactMap { path -> (String, Int)? in
+            // An image may be damaged before its checksum is taken. Only `archive verify --deep` would notice that.
+            if archive != nil, path.hasPrefix(SimulatedMember.dataDirectory + "/backup/") { return nil }
             guard let contents = victim.disk.contents(path), let last = contents.lastIndex(where: { $0 != 0 }) else {
                 return nil
             }

@@ -21,9 +21,14 @@ final class Simulation {
     let world: SimulatedWorld
     let network: SimulatedNetwork
     let checker: InvariantChecker
-    let effects = SideEffects()
+    let effects: SideEffects
     let registry: WorkflowRegistry
     let schedule: [Fault]
+    let archive: SimulatedArchive?
+    /// With these, every machine is a standby before it runs a node.
+    var standbys: Standbys?
+    /// After a planned switch, the clients also call this cluster.
+    weak var successor: Simulation?
     private(set) var members: [SimulatedMember] = []
     private(set) var clients: [SimulatedClient] = []
     private var workers: SimulatedWorkers?
@@ -36,7 +41,7 @@ final class Simulation {
     /// Outside the cluster, by their hosts.
     var servers: [String: SimulatedHTTPClient.Server] = [:]
     /// Faults continue, or have ended.
-    private(set) var isRough = false
+    var isRough = false
     private var usedIDs: [NodeID: Int] = [:]
     /// Who was moved to another address last.
     var lastMoved: SimulatedMember?
@@ -54,9 +59,11 @@ final class Simulation {
     var deposesUntil: Nanoseconds = 0
     var random: SeededRandom
 
-    init(_ options: SimulationOptions) {
+    /// - Parameter other: a cluster with which this one shares its world, its network and its bucket.
+    init(_ options: SimulationOptions, beside other: Simulation? = nil) {
         self.options = options
-        world = SimulatedWorld(seed: options.seed)
+        world = other?.world ?? SimulatedWorld(seed: options.seed)
+        effects = other?.effects ?? SideEffects()
         world.traceSink = options.traceSink
         var draw = world.random("profile")
         var drawn = options.isChurning ? FaultProfile.churn(drawnFrom: &draw) : FaultProfile(drawnFrom: &draw)
@@ -67,13 +74,20 @@ final class Simulation {
             (profile.workers, profile.scenarios, profile.scenarioPauseMilliseconds) = (nil, scenarios, 500)
         }
         self.profile = profile
-        var faults = world.random("schedule")
+        var faults = world.random(other == nil ? "schedule" : "second schedule")
         schedule = Fault.schedule(profile, seconds: options.faultSeconds, &faults)
-        network = SimulatedNetwork(world: world)
+        network = other?.network ?? SimulatedNetwork(world: world)
         network.latencyRange = profile.latency
         network.lossPerMille = profile.lossPerMille
         network.chunkPerMille = profile.chunkPerMille
         checker = InvariantChecker(world: world)
+        if options.usesArchive, other == nil {
+            var stream = world.random("archive profile")
+            let archiving = options.archiveProfile ?? ArchiveProfile(drawnFrom: &stream)
+            archive = SimulatedArchive(archiving, bugs: options.archiveBugs, world, checker)
+        } else {
+            archive = other?.archive
+        }
         random = world.random("driver")
         var registry = WorkflowRegistry()
         SimulatedWorkflow.register(in: &registry, effects)
@@ -90,13 +104,7 @@ final class Simulation {
     // MARK: - The run
 
     func run() -> SimulationOutcome {
-        form()
-        clients = (0..<options.clientCount).map { SimulatedClient(number: $0, simulation: self) }
-        for client in clients { client.begin() }
-        workers = SimulatedWorkers(self)
-        workers?.begin()
-        scenarios = Scenarios(self)
-        scenarios?.begin()
+        begin()
         inflictFaults()
         recover()
         endTogether()
@@ -104,6 +112,22 @@ final class Simulation {
         if checker.violation == nil { checkVariables() }
         surviveOutage()
         restoreBackup()
+        return finish()
+    }
+
+    /// Forms the cluster, and starts the workloads.
+    func begin() {
+        form()
+        clients = (0..<options.clientCount).map { SimulatedClient(number: $0, simulation: self) }
+        for client in clients { client.begin() }
+        workers = SimulatedWorkers(self)
+        workers?.begin()
+        scenarios = Scenarios(self)
+        scenarios?.begin()
+    }
+
+    func finish() -> SimulationOutcome {
+        archive?.count(into: &statistics)
         statistics.entries = checker.entryCount
         statistics.leaders = checker.leaderCount
         statistics.installedSnapshots = checker.installedSnapshotCount
@@ -146,9 +170,8 @@ final class Simulation {
         return node.observedGroups.allSatisfy { $0.configuration.voters.contains(node.id) }
     }
 
-    private func inflictFaults() {
+    func scheduleFaults() {
         isRough = true
-        let begin = world.now
         for (index, fault) in schedule.enumerated() where !options.leftOut.contains(index) {
             world.schedule(after: fault.at) { [unowned self] in
                 guard isRough, !isCalmed else { return }
@@ -156,12 +179,19 @@ final class Simulation {
                 inflict(fault)
             }
         }
+    }
+
+    private func inflictFaults() {
+        scheduleFaults()
+        archive?.beginFaults(with: self)
+        let begin = world.now
         let end = begin + .seconds(options.faultSeconds)
         var compareAt = begin
         while world.now < end, checker.violation == nil {
             pass(min(.seconds(3), end - world.now))
             switchOffRemoved()
             replaceDamaged()
+            archive?.inspect(self)
             guard world.now >= compareAt else { continue }
             checker.compareStates(members.compactMap(\.node))
             if options.usesWorkers { checker.checkDerivedTables(of: members.compactMap(\.node)) }
@@ -170,34 +200,45 @@ final class Simulation {
         isRough = false
     }
 
-    /// All faults end, and everything starts again.
-    private func recover() {
-        endFaults()
+    func stopAsking() {
         for client in clients { client.stopAsking() }
         workers?.stopAsking()
         scenarios?.stopAsking()
+    }
+
+    var areClientsIdle: Bool { clients.allSatisfy(\.isIdle) && workers?.isIdle != false }
+
+    /// All faults end, and everything starts again.
+    func recover() {
+        endFaults()
+        stopAsking()
         awaitRecovery()
         guard let scenarios, profile.lossPerMille == 0, checker.violation == nil else { return }
         disturbedUntil = min(disturbedUntil, world.now)
         scenarios.beginLast()
-        awaitRecovery()
+        awaitRecovery(ofArchive: false)
     }
 
-    private func awaitRecovery() {
+    private func awaitRecovery(ofArchive: Bool = true) {
         let hasRecovered = pass(.seconds(options.recoverySeconds)) {
             switchOffRemoved()
             replaceDamaged()
-            return clients.allSatisfy(\.isIdle) && workers?.isIdle != false && diskCopy == nil && isDamageDealtWith
+            return areClientsIdle && diskCopy == nil && isDamageDealtWith
                 && !fullDisks.isUnderWay && !backups.isFetching && scenarios?.isIdle != false && hasOneLeaderPerGroup
                 && allAppliedTheSame
-                && (!options.isChurning || hasSettled)
+                && (!options.isChurning || hasSettled) && (!ofArchive || archive?.hasCaughtUp(with: self) ?? true)
         }
         guard !hasRecovered, checker.violation == nil else { return }
+        if let index = archive?.awaitedIndex {
+            return checker.fail(SimulatedArchive.catchUpRule, "it lacks entry \(index); \(whatIsMissing)")
+        }
         checker.fail(
             (hasOneLeaderPerGroup ? (operators.goal ?? scenarios?.goal)?.rule : nil) ?? "liveness", whatIsMissing)
     }
 
     var active: [SimulatedMember] { members.filter { $0.state != .empty && $0.state != .removed } }
+    /// Where clients and workers send their calls.
+    var addresses: [HostPort] { active.map(\.address) + (successor?.addresses ?? []) }
 
     private var hasOneLeaderPerGroup: Bool {
         let nodes = active.map(\.node)
@@ -216,7 +257,7 @@ final class Simulation {
         }
     }
 
-    private var whatIsMissing: String {
+    var whatIsMissing: String {
         let nodes = active.map { member in
             guard let node = member.node else { return "\(member.host) is \(member.state)" }
             let groups = node.observedGroups.map {
@@ -231,7 +272,7 @@ final class Simulation {
         return "no recovery within \(options.recoverySeconds) s: " + (nodes + waiting).joined(separator: ", ")
     }
 
-    private func endTogether() {
+    func endTogether() {
         guard checker.violation == nil else { return }
         checker.compareStates(members.compactMap(\.node), whole: true)
         compareChecksums()
@@ -244,6 +285,10 @@ final class Simulation {
         guard let node = active.first(where: { $0 !== damage?.member })?.node else {
             return checker.fail("liveness", "no node is left")
         }
+        checkWorkloads(on: node)
+    }
+
+    func checkWorkloads(on node: Node) {
         checker.compareRecords(with: node)
         for client in clients { client.checkWorkflows(node) }
         workers?.check(node)
@@ -252,7 +297,7 @@ final class Simulation {
 
     /// An operation whose outcome is unknown may never have taken effect. Most histories can be explained without those
     /// that nobody saw anything of, which is quick to find out; only the others need the whole search.
-    private func checkVariables() {
+    func checkVariables() {
         let history = clients.flatMap(\.history).filter { $0.action != .get || $0.outcome != nil }
         let seen = Set(
             history.compactMap { operation -> String? in
@@ -331,7 +376,7 @@ final class Simulation {
     func configuration(of member: SimulatedMember) -> NodeConfiguration {
         let others = members.filter { $0 !== member && $0.nodeID != nil && $0.state != .removed }
         let isRepairing = isRepairing(member)
-        let isFirst = member.slot == 0 && !isRepairing
+        let isFirst = member.slot == 0 && !isRepairing && standbys == nil
         var configuration = NodeConfiguration(
             address: member.address, dataDirectory: SimulatedMember.dataDirectory, bootstrap: isFirst,
             peers: isFirst ? [] : others.map(\.address), discoveryTimeoutSeconds: 10, hostName: member.host,
@@ -343,58 +388,8 @@ final class Simulation {
         configuration.observer = isStartingCopy(member) && !isRepairing ? nil : checker
         configuration.injectedBugs = options.nodeBugs
         configuration.injectedCoreBugs = options.coreBugs
+        archive?.configure(&configuration)
         return configuration
-    }
-
-    /// Small, so that snapshots, segments and windows come to their ends often.
-    func limits(of slot: Int) -> Limits {
-        var limits = Limits()
-        limits.log.segmentByteCount = 64 << 10
-        limits.log.recordByteCountMax = 32 << 10
-        limits.log.batchByteCountMax = 32 << 10
-        limits.log.fillByteCount = 16 << 10
-        limits.log.reserveByteCount = 16 << 10
-        if profile.weights[.allDisksFull, default: 0] > 0 {
-            // The reserve of a disk is 4 times that of the log, and must have space for the journal of a store.
-            (limits.log.segmentByteCount, limits.log.fillByteCount) = (256 << 10, 256 << 10)
-            limits.log.reserveByteCount = 256 << 10
-        }
-        limits.log.snapshotByteCountMax = 16 << 20
-        limits.raft.messageByteCountMax = 16 << 10
-        limits.raft.tickMilliseconds = profile.tickMilliseconds
-        limits.raft.electionTicks = Int(max(6, 600 / profile.tickMilliseconds))
-        limits.raft.committedByteCountPerReadyMax = 4 << 10
-        limits.node.appliedByteCountPerTurnMax = 8 << 10
-        limits.node.appliedEntryCountPerTurnMax = 16
-        limits.node.replayedStoreEntryCount = max(1, profile.snapshotEntryCount / 4)
-        limits.node.idleStoreEntryCount = max(1, profile.snapshotEntryCount / 2)
-        limits.node.storeEntryCount = profile.snapshotEntryCount
-        limits.node.unstoredEntryCountMax = 4 * profile.snapshotEntryCount
-        limits.node.keptEntryCount = profile.keptEntryCount
-        // Whoever joins under load finds that the log in memory has gone on.
-        limits.node.imageHeldEntryCountMax = profile.keptEntryCount
-        limits.node.imagePieceByteCount = 16 << 10
-        limits.node.imageBytesPerSecondMax = 1 << 20
-        limits.workflow.payloadByteCountMax = 16 << 10
-        limits.workflow.variableValueByteCountMax = 16 << 10
-        limits.workflow.historyByteCountPerRunMax = 64 << 10
-        limits.workflow.stateByteCountMax = 8 << 20
-        limits.workflow.endedByteCountMax = 4 << 20
-        limits.workflow.retentionMillisecondsMin = RetentionScenario.retentionMilliseconds
-        limits.node.resetPieceByteCount = 1 << 10
-        if options.hasTightLimits {
-            limits.workflow.executingRunCountMax = 2
-            limits.workflow.endedByteCountMax += slot
-        }
-        limits.state.cacheByteCount = 1 << 20
-        limits.state.journalByteCountMax = 256 << 10
-        // What a node has in memory is its own matter, so each has another cache. Most are tiny.
-        var cache = SeededRandom(seed: options.seed &+ UInt64(slot))
-        guard cache.draw(0...3) > 0 else { return limits }
-        limits.workflow.cachedRunCountMax = cache.pick([0, 1, 4, 16]) ?? 0
-        limits.workflow.cachedHistoryByteCountMax = cache.pick([0, 500, 4_000]) ?? 0
-        limits.node.queuedTaskCountPerQueueMax = cache.pick([1, 2, 8]) ?? 1
-        return limits
     }
 
     func startLater(_ member: SimulatedMember) {
@@ -452,4 +447,15 @@ final class Simulation {
 }
 
 /// Runs one seed.
-public func simulate(_ options: SimulationOptions) -> SimulationOutcome { Simulation(options).run() }
+public func simulate(_ options: SimulationOptions) -> SimulationOutcome {
+    if let story = options.onlyFailover { return Failover(story, options).run() }
+    var outcome = Simulation(options).run()
+    guard outcome.isPassed, let story = options.laterFailover else { return outcome }
+    let failover = Failover(story, options).run()
+    guard failover.isPassed else { return failover }
+    outcome.traceHash ^= failover.traceHash
+    outcome.stepCount += failover.stepCount
+    outcome.virtualTime += failover.virtualTime
+    outcome.statistics.failover = failover.statistics.failover
+    return outcome
+}

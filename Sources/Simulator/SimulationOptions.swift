@@ -1,3 +1,4 @@
+import RaftoralArchive
 import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 import RaftoralNode
@@ -50,8 +51,27 @@ public struct SimulationOptions: Sendable {
     var recordsCommands = false
     /// Nodes execute only a few Swift runs at once, and each new leader brings a limit of its own into the log.
     var hasTightLimits = false
+    /// Whether the nodes write an archive, with a profile that the seed draws.
+    package var usesArchive = false
+    /// Replaces that profile.
+    var archiveProfile: ArchiveProfile?
+    package var archiveBugs: ArchiveBugs = []
+    /// The run is this failover, and nothing else.
+    package var onlyFailover: FailoverStory?
+    /// This failover follows the run, in a world of its own.
+    package var laterFailover: FailoverStory?
 
     public init(seed: UInt64) { self.seed = seed }
+
+    /// Gives a quarter of the seeds an archive, and another quarter a failover. The others keep their course.
+    package mutating func drawArchive() {
+        var random = SimulatedWorld(seed: seed).random("use of the archive")
+        switch random.draw(0...3) {
+        case 0: usesArchive = true
+        case 1: laterFailover = .random
+        default: break
+        }
+    }
 
     /// These scenarios follow each other closely, and there is no other client.
     public mutating func playOnly(_ scenarios: [ScenarioKind]) {

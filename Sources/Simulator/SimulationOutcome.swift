@@ -49,6 +49,14 @@ public struct SimulationStatistics: Sendable {
     public var recoveries = 0
     /// How often all disks were full at once.
     public var fullDisks = 0
+    /// The links of all chains, and those of them that are gaps, or below the floor.
+    var archivedObjects = 0
+    var gaps = 0
+    var prunedObjects = 0
+    /// Extracts that were compared with the cluster's state.
+    var extracts = 0
+    /// Describes the failover, if the seed has one.
+    var failover: String?
     /// Histories of variables that would have taken too long to judge.
     public var undecidedHistories = 0
 }

@@ -11,7 +11,16 @@ extension SimulationOutcome {
             + "snapshots \(s.installedSnapshots) faults \(s.faults) lives \(s.lives) "
             + "flipped \(s.flippedBytes) replaced \(s.replacedMachines) repaired \(s.repairedMachines) copies \(s.refusedCopies)"
             + " backups \(s.backups) restores \(s.restores) recoveries \(s.recoveries) full \(s.fullDisks)"
-            + (s.undecidedHistories > 0 ? " undecided" : "")
+            + remarks
+    }
+
+    private var remarks: String {
+        let s = statistics
+        var text = s.failover.map { " failover \($0)" } ?? ""
+        if s.archivedObjects > 0 {
+            text += " archived \(s.archivedObjects) gaps \(s.gaps) pruned \(s.prunedObjects) extracts \(s.extracts)"
+        }
+        return text + (s.undecidedHistories > 0 ? " undecided" : "")
     }
 
     /// What is to be known of a failed run: the rule, its faults but for those in `leftOut`, the last events of each machine.

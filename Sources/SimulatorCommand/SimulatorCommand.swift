@@ -48,6 +48,15 @@ struct SimulatorCommand: ParsableCommand {
     @Flag(help: "Play only the scenario in which ended runs expire.")
     var onlyRetention = false
 
+    @Flag(
+        inversion: .prefixedNo,
+        help: "Whether the nodes write an archive. (default: in a quarter of the seeds; another quarter has a failover)"
+    )
+    var archive: Bool?
+
+    @Flag(help: "Run only failovers to a standby.")
+    var onlyFailovers = false
+
     @Option(help: "Processes that run seeds at the same time. (default: one for each core)")
     var jobs: Int?
 
@@ -116,6 +125,8 @@ struct SimulatorCommand: ParsableCommand {
             options.clientCount = 0
             options.workerThinkMilliseconds = 200
         }
+        if let archive { options.usesArchive = archive } else if !speed, !calm { options.drawArchive() }
+        if onlyFailovers { options.onlyFailover = .random }
         if speed { makeSteady(&options) }
         if calm {
             options.profile = .calm
@@ -164,6 +175,8 @@ struct SimulatorCommand: ParsableCommand {
         if onlyWorkers { flags.append("--only-workers") }
         if onlyScenarios { flags.append("--only-scenarios") }
         if onlyRetention { flags.append("--only-retention") }
+        if onlyFailovers { flags.append("--only-failovers") }
+        if let archive { flags.append(archive ? "--archive" : "--no-archive") }
         if !faults.isEmpty { flags += ["--faults", faults] }
         if events { flags.append("--events") }
         if minimise { flags.append("--minimise") }
@@ -200,7 +213,7 @@ struct SimulatorCommand: ParsableCommand {
     private func runInjected(_ bug: InjectedBug, _ seed: UInt64) throws {
         var options = bug.options(seed: seed)
         if control {
-            (options.bugs, options.nodeBugs, options.coreBugs) = ([], [], [])
+            (options.bugs, options.nodeBugs, options.coreBugs, options.archiveBugs) = ([], [], [], [])
             (options.distortion, options.storeDistortion) = (nil, nil)
         }
         let outcome = simulate(options)

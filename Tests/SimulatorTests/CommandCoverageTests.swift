@@ -11,7 +11,7 @@ final class CommandCoverageTests: XCTestCase {
     ]
 
     func testEveryScenarioEndsInACalmClusterAndEveryCommandIsAccepted() throws {
-        let all = try ["WorkflowCommand", "ExecutionCommand", "Command"].flatMap(Self.cases)
+        let all = try ["WorkflowCommand", "ExecutionCommand", "Command"].flatMap(Self.cases) + Self.fenceEntries()
         var accepted = Set<String>()
         var missing: [String] { all.filter { !accepted.contains($0.lowercased()) && !isExempt($0) } }
         func run(_ options: SimulationOptions, _ label: String) -> SimulationStatistics {
@@ -33,6 +33,9 @@ final class CommandCoverageTests: XCTestCase {
             // Refused signals count as a disturbance, and that scenario has no rule with a time.
             if kind != .signals { XCTAssertGreaterThan(statistics.calmScenarios, 0, "\(kind)") }
         }
+        var failover = SimulationOptions(seed: 1)
+        failover.onlyFailover = .liftedBound
+        _ = run(failover, "failover")
         // The other commands need the clients and the workers, a lost leader, or a choice that seed 1 has not made.
         for seed: UInt64 in 1...40 where !missing.isEmpty {
             var options = SimulationOptions(seed: seed)
@@ -53,6 +56,15 @@ final class CommandCoverageTests: XCTestCase {
 
     private func isExempt(_ name: String) -> Bool {
         Self.exemptions.keys.contains { $0.lowercased() == name.lowercased() }
+    }
+
+    /// Returns the cases of `FenceEntry`, which no `.proto` file declares.
+    private static func fenceEntries() throws -> [String] {
+        let file = URL(fileURLWithPath: #filePath + "/../../../Sources/Cluster/Fence/FenceEntry.swift").standardized
+            .path
+        let cases = try String(contentsOfFile: file, encoding: .utf8).components(separatedBy: "\n    case ").dropFirst()
+        XCTAssertGreaterThan(cases.count, 3)
+        return cases.map { "FenceEntry.\($0.prefix(while: \.isLetter))" }
     }
 
     /// Returns the fields of the message's `oneof` without their underscores, such as `ExecutionCommand.resetpiece`.

@@ -3,6 +3,14 @@ import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralStorage
 
+/// A backup that an operator has fetched.
+struct Backup {
+    let file: [UInt8]
+    let state: ExpectedState
+
+    var index: LogIndex { state.index }
+}
+
 /// Fetches backups with the calls of `raftoral backup`, under whatever load and faults there are.
 final class Backups {
     static let rule = "a backup has everything that was acknowledged before it"
@@ -44,7 +52,8 @@ final class Backups {
                     simulation.statistics.backups += 1
                     // A node that has just joined may have had no store to compare the backup with.
                     guard OfflineStore.exists(on: disk) else { return }
-                    newest = Backup(file: file, index: index, earlierDisk: disk, entries: checker.entries)
+                    let state = ExpectedState(index: index, earlierDisk: disk, entries: checker.entries)
+                    newest = Backup(file: file, state: state)
                 }
             }
         }

@@ -59,7 +59,8 @@ final class Disasters {
     func restore(_ backup: Backup) {
         simulation.statistics.restores += 1
         simulation.operators.log.record("restores the backup of index \(backup.index)")
-        replaceCluster(rule: Self.restoreRule, difference: backup.difference) { [self] _, first in
+        let difference = { try backup.state.difference(from: $0) }
+        replaceCluster(rule: Self.restoreRule, difference: difference) { [self] _, first in
             simulation.checker.forgetRuns()
             first.disk.setContents("/backup.sqlite", backup.file)
             return try await ClusterRestore.restore(

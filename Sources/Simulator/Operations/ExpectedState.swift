@@ -5,19 +5,20 @@ import RaftoralRaft
 import RaftoralStorage
 import RaftoralStorageTesting
 
-/// A backup that an operator has fetched. It comes with a second way to its state: an older store, and the log after that.
-struct Backup {
-    let file: [UInt8]
+/// A second way to the state of a backup, an extract or a standby: an older store of a node, and the log after that.
+struct ExpectedState {
     let index: LogIndex
-    /// The disk of the node before it was asked for the backup.
+    /// The disk of a node whose store has not passed `index`.
     let earlierDisk: FaultDisk
     /// The entries that the cluster has applied, in order.
     let entries: [Entry]
 
-    /// Describes how the store that was restored from this backup differs from what the log leads to.
-    func difference(from restored: OfflineStore) throws -> String? {
-        let expected = try OfflineStore(on: earlierDisk, limits: restored.limits)
-        try replayLog(in: expected)
+    /// Describes how the first store of a new cluster differs from what the log leads to.
+    /// - Parameter formerFence: the fence at `index`, if it is known. The new cluster has cleared it.
+    func difference(from restored: OfflineStore, formerFence: FenceState? = nil) throws -> String? {
+        let expected = try OfflineStore(on: earlierDisk.copy(), limits: restored.limits)
+        let fence = try replayLog(in: expected)
+        if let formerFence, formerFence != fence { return "the fence differs" }
         let (right, found) = (try expected.checksums(), try restored.checksums())
         if let table = right.tables.first(where: { !found.tables.contains($0) }) {
             return "the table \(table.name) differs"
@@ -29,12 +30,14 @@ struct Backup {
         return try expected.engine().hasSameState(as: restored.engine()) ? nil : "the state in memory differs"
     }
 
-    private func replayLog(in store: OfflineStore) throws {
+    private func replayLog(in store: OfflineStore) throws -> FenceState {
+        var fence = FenceState()
         let batch = try store.read { machine, stored in
             for entry in entries
             where entry.kind == .normal && entry.index > stored.head.metadata.index && entry.index <= index {
                 try machine.replay(entry.data, at: entry.index, from: stored.database)
             }
+            fence = machine.fence
             machine.didRewind(to: index + 1)
             var batch = StateBatch(head: stored.head)
             batch.head.metadata.index = index + 1
@@ -42,5 +45,6 @@ struct Backup {
             return batch
         }
         try store.write(batch)
+        return fence
     }
 }

@@ -1,0 +1,55 @@
+import RaftoralArchive
+import RaftoralBase
+import RaftoralCluster
+import RaftoralNode
+import RaftoralStorageTesting
+
+/// Runs one command of `raftoral archive` on a copy of the bucket. It has a world of its own, so that nothing is pruned meanwhile,
+/// and every refusal is an error.
+struct ArchiveReader {
+    static let rule = "an extract has the cluster's state at its index"
+
+    private let world = SimulatedWorld(seed: 1)
+    private let loop: SimulatedLoop
+    private let chain: ArchiveChain
+
+    init(_ archive: SimulatedArchive, _ clusterID: String) {
+        loop = SimulatedLoop(world: world, host: "reader")
+        let store = SimulatedBucket.Client(SimulatedBucket(world, objects: archive.bucket.objects), on: loop)
+        chain = ArchiveChain(store, clusterID: clusterID, keys: archive.keys, work: loop, bugs: archive.bugs)
+    }
+
+    /// Extracts a backup and restores it. Describes how the result differs from the expected state.
+    func difference(from expected: ExpectedState, _ limits: Limits) -> String? {
+        problem {
+            let (disk, machines, network) = (FaultDisk(), Node.machines(limits: limits), SimulatedNetwork(world: world))
+            let environment = loop.environment(network: network.interface(of: loop), disk: disk, randomSeed: 1)
+            try await Extraction.run(
+                chain: chain, target: .index(expected.index), out: "/extract.sqlite", machines: machines,
+                environment: environment, limits: limits)
+            // What the command has reported as done must be durable.
+            disk.crash()
+            var fence: FenceState?
+            _ = try await ClusterRestore.restore(
+                "/extract.sqlite", into: SimulatedMember.dataDirectory, address: HostPort(host: loop.host, port: 7000),
+                machines: machines, disk: disk, work: loop, randomSeed: 1, limits: limits, amend: { fence = $0.fence })
+            return try expected.difference(from: OfflineStore(on: disk, limits: limits), formerFence: fence)
+        }
+    }
+
+    /// Returns the first problem that `archive verify` reports.
+    func verify() -> String? {
+        problem {
+            let verification = Verification(chain, executor: loop) { _ in }
+            try await verification.run()
+            return verification.problems.first
+        }
+    }
+
+    private func problem(_ command: @escaping () async throws -> String?) -> String? {
+        var problem: String? = "the command does not end"
+        loop.run { do { problem = try await command() } catch { problem = "\(error)" } }
+        while world.step(until: .seconds(3_600)) {}
+        return problem
+    }
+}

@@ -1,0 +1,35 @@
+import RaftoralArchive
+@_spi(Injected) import RaftoralCluster
+
+// One bug for each rule of Tests/Models/fence.pml, under the name of its switch. Each has to be caught by the rule that it names.
+extension InjectedBug {
+    static let ofFailovers: [InjectedBug] = [
+        failoverBug("NO_GAP_OBJECT: a leader skips names", .gap, ChainChecker.chainRule, archive: .skipsNames),
+        failoverBug("NO_IMAGE_FIRST: a gap precedes its image", .gap, ChainChecker.imageRule, archive: .writesGapFirst),
+        failoverBug(
+            "NO_IMAGE_IN_CHAIN: any image counts", .strayImage, Failover.promotionRule, archive: .trustsAnyImage),
+        failoverBug("NO_FLOOR: a pruned name counts", .lateWrite, ChainChecker.acceptanceRule, archive: .ignoresFloor),
+        failoverBug(
+            "NO_SEAL_MEMBERS: each standby makes a cluster", .rivals, Failover.successorRule,
+            archive: .sealsWithoutMembers),
+        failoverBug("NO_ACK_CHECK: answers need no lease", .frozen, FenceChecker.fenceRule, node: .answersWithoutLease),
+        failoverBug("NO_STEP_CHECK: steps need no lease", .cutOff, FenceChecker.fenceRule, node: .attemptsWithoutLease),
+        failoverBug(
+            "NO_OWN_CLOCK: old news gives a lease", .frozen, FenceChecker.fenceRule, node: .leasesByArchivedIndex),
+        failoverBug(
+            "NO_RENEW_ALWAYS: a renewal needs a lease", .outage, Failover.leaseRule, node: .renewsOnlyWithLease),
+        failoverBug("NO_RENEW_EARLY: renewals come late", .outage, Failover.leaseRule, node: .renewsLate),
+        failoverBug(
+            "NO_ARCHIVED_BOUND: a standby does not wait", .cutOff, FenceChecker.fenceRule,
+            archive: .ignoresArchivedBound),
+        failoverBug("NO_STOP_ENTRY: a switch stops one node", .planned, FenceChecker.lossRule, node: .stopsOnlyOneNode),
+    ]
+
+    private static func failoverBug(
+        _ name: String, _ story: FailoverStory, _ rule: String, node: NodeInjectedBugs = [], archive: ArchiveBugs = []
+    ) -> InjectedBug {
+        var bug = bug(name, seeds: 6, [:]) { ($0.onlyFailover, $0.nodeBugs, $0.archiveBugs) = (story, node, archive) }
+        bug.rule = rule
+        return bug
+    }
+}

@@ -45,7 +45,7 @@ public struct SimulationOptions: Sendable {
     @_spi(Injected) public var coreBugs: InjectedBugs = []
     /// An injected bug: every node applies the returned command instead of the one in its log.
     package var distortion: (@Sendable (ExecutionCommand) -> ExecutionCommand)?
-    /// An injected bug: a restore or a recovery ends with this SQL in its new store.
+    /// An injected bug: a restore, an extract or a recovery ends with this SQL in its new store.
     package var storeDistortion: String?
     /// Whether the statistics list the kinds of accepted commands, which takes time.
     var recordsCommands = false

@@ -12,7 +12,7 @@ struct ArchiveProfile {
     var isEncrypted = true
     var latency: ClosedRange<UInt64> = 1_000_000...10_000_000
     var mishaps = SimulatedBucket.Mishaps()
-    /// How often in a minute of faults the bucket becomes unreachable for some or all machines.
+    /// How often in the first 45 s of faults the bucket becomes unreachable for some or all machines.
     var outageCount = 0
 
     init() {
@@ -27,13 +27,13 @@ struct ArchiveProfile {
         configuration.pace.uploadMilliseconds = random.draw(300...1_500)
         configuration.pace.logObjectByteCountMax = random.drawLogarithmic(4_000...200_000)
         configuration.pace.imageMilliseconds = random.draw(8_000...40_000)
-        configuration.keepMilliseconds = random.chance(perMille: 300) ? nil : random.draw(4_000...20_000)
+        configuration.keepMilliseconds = random.chance(perMille: 200) ? nil : random.draw(2_000...12_000)
         retainsLog = random.chance(perMille: 500)
         isEncrypted = random.chance(perMille: 500)
         let fastest = random.drawLogarithmic(200_000...10_000_000)
         latency = fastest...(fastest * random.draw(1...4))
         func drawShare() -> Int { random.chance(perMille: 300) ? 0 : random.draw(1...80) }
         mishaps = .init(failedPerMille: drawShare(), unansweredPerMille: drawShare(), delayedPerMille: drawShare())
-        outageCount = random.draw(0...6)
+        outageCount = random.draw(retainsLog ? 0...6 : 1...3)
     }
 }

@@ -20,7 +20,8 @@ struct ArchiveReader {
     }
 
     /// Extracts a backup and restores it. Describes how the result differs from the expected state.
-    func difference(from expected: ExpectedState, _ limits: Limits) -> String? {
+    /// - Parameter distortion: an injected bug, as SQL for the restored store.
+    func difference(from expected: ExpectedState, _ limits: Limits, distortion: String?) -> String? {
         problem {
             let (disk, machines, network) = (FaultDisk(), Node.machines(limits: limits), SimulatedNetwork(world: world))
             let environment = loop.environment(network: network.interface(of: loop), disk: disk, randomSeed: 1)
@@ -33,7 +34,9 @@ struct ArchiveReader {
             _ = try await ClusterRestore.restore(
                 "/extract.sqlite", into: SimulatedMember.dataDirectory, address: HostPort(host: loop.host, port: 7000),
                 machines: machines, disk: disk, work: loop, randomSeed: 1, limits: limits, amend: { fence = $0.fence })
-            return try expected.difference(from: OfflineStore(on: disk, limits: limits), formerFence: fence)
+            let restored = try OfflineStore(on: disk, limits: limits)
+            if let distortion { try restored.execute(distortion) }
+            return try expected.difference(from: restored, formerFence: fence)
         }
     }
 

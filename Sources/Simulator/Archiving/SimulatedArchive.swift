@@ -74,8 +74,10 @@ final class SimulatedArchive {
     func beginFaults(with simulation: Simulation) {
         bucket.isRough = { [unowned simulation] in simulation.isRough && !simulation.isCalmed }
         let outages = (0..<profile.outageCount).map { _ in
-            let begin = world.now + .milliseconds(random.draw(0...60_000))
-            let time: Range<Nanoseconds> = begin..<begin + .milliseconds(random.drawLogarithmic(1_000...20_000))
+            let begin = world.now + .milliseconds(random.draw(0...45_000))
+            // A gap needs an outage during which a segment of the log fills.
+            let milliseconds = random.drawLogarithmic(profile.retainsLog ? 1_000...20_000 : 10_000...40_000)
+            let time: Range<Nanoseconds> = begin..<begin + .milliseconds(milliseconds)
             return (time: time, hostBits: random.chance(perMille: 500) ? UInt64.max : random.next())
         }
         bucket.isReachable = { [unowned self] host in
@@ -128,7 +130,8 @@ final class SimulatedArchive {
         for (clusterID, state) in samples where chain(of: clusterID).canRestore(state.index) {
             extractCount += 1
             let limits = simulation.limits(of: random.draw(0...9))
-            guard let problem = ArchiveReader(self, clusterID).difference(from: state, limits) else { continue }
+            let (reader, distortion) = (ArchiveReader(self, clusterID), simulation.options.storeDistortion)
+            guard let problem = reader.difference(from: state, limits, distortion: distortion) else { continue }
             checker.fail(ArchiveReader.rule, "index \(state.index) of cluster \(clusterID): \(problem)")
         }
         samples = samples.filter { $0.state.index > chain(of: $0.clusterID).lastIndex }

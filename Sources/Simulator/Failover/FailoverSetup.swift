@@ -61,6 +61,8 @@ struct FailoverSetup {
         // A standby waits a tenth longer than the bound, which covers two clocks that are each off by this much.
         profile.driftPartsPerMillionMax = random.pick([0, 45_000]) ?? 0
         archive = ArchiveProfile(drawnFrom: &random)
+        // Standbys fall below the floor, and seals race with pruning.
+        if random.chance(perMille: 400) { archive.configuration.keepMilliseconds = random.draw(500...2_000) }
         // A standby's probe needs about 30 requests in a row to succeed.
         archive.mishaps.failedPerMille /= 4
         archive.mishaps.unansweredPerMille /= 4

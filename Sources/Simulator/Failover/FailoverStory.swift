@@ -114,7 +114,10 @@ package enum FailoverStory: CaseIterable, Sendable {
         let source = failover.leader?.cluster?.archiveSource
         failover.wait(for: "the loss of entries") { source?.firstIndex ?? 0 > failover.chain.lastIndex + 1 }
         failover.endFaults()
+        // The upload of the image outlasts several ticks.
+        failover.archive.bucket.latency = .milliseconds(100)...Nanoseconds.milliseconds(150)
         resume(failover)
+        failover.archive.bucket.latency = failover.archive.profile.latency
     }
 
     private func delayWrite(_ failover: Failover) {

@@ -9,6 +9,9 @@ extension InjectedBug {
         operationBug("a restore loses the schedules", Disasters.restoreRule, [.backUp: 1], .schedule) {
             $0.storeDistortion = "DELETE FROM schedules"
         },
+        operationBug("an extract loses the histories", ArchiveReader.rule, [:]) {
+            ($0.usesArchive, $0.storeDistortion) = (true, "DELETE FROM run_events")
+        },
         operationBug("workers keep their caches after a restore", WorkerProcess.evictionRule, [.backUp: 1]) {
             $0.bugs = .forgetsRestores
         },

@@ -97,6 +97,8 @@ def test_flags_of_commands(help_of):
         if not path:
             path = ("serve",)
             assert words[0].startswith("-") or words[0] == "…", where
+        if path == ("standby",):
+            path += ("follow",)
         for flag in re.findall(r"(?<!\S)--[a-z][a-z-]*", " ".join(words)):
             assert flag in help_of(path), f"{where}: no {flag}"
         count += 1

@@ -21,7 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from archive_nodes import EXTRACT_MEBIBYTES, PROGRAM, Site, complete_workflow, destroy, running
 from google.protobuf.wrappers_pb2 import Int64Value
-from growth_nodes import SMALL, Failed, build_grow, require_disk, run
+from growth_nodes import SMALL, Failed, Grown, build_grow, require_disk, run
 from measure import ROOT, add_rows, field, isolate, print_circumstances, table
 
 ROWS = ("loss", "rate", "extract", "promotion", "outage")
@@ -30,6 +30,7 @@ STORE_GIBIBYTES = 5
 # Three nodes, three standbys, the archive, and the leader's image or the extract.
 STORE_COPY_COUNT = 8
 FILL_PAYLOAD_BYTE_COUNT = 128 << 10
+FILL_FAILURE_COUNT_MAX = 3
 
 
 class Benchmark:
@@ -145,16 +146,31 @@ class Benchmark:
     # The large store
 
     def fill(self, site: Site) -> None:
-        """The archive begins afterwards, so that it has the store as an image, and only the later workflows as its log."""
-        site.start(is_archived=False)
+        """The archive begins afterwards, so that it has the store as an image, and only the later workflows as its log.
+        The other two nodes join later, because a copy of the store takes a fraction of the writes that fill one."""
+        site.bootstrap()
+        failure_count = 0
         while (missing := STORE_GIBIBYTES * 2**30 * self.scale - site.nodes[0].byte_count("1.state")) > 0:
             self.say(f"filling the store: {missing / 2**20:,.0f} MiB are left")
             require_disk(site.folder, 3)
             count = min(missing, 512 << 20) / (2 * FILL_PAYLOAD_BYTE_COUNT) + 32
-            site.load(count, "-a", 0, "-b", FILL_PAYLOAD_BYTE_COUNT, "-c", 32)
+            options = ("-x", f"fill-{time.monotonic_ns()}", "-a", 0, "-b", FILL_PAYLOAD_BYTE_COUNT, "-c", 16, "-S", 30)
+            try:
+                Grown(self.grow, site.nodes[0], "ended", round(count), *options)
+            except Failed as error:
+                # Calls time out while the disk stalls. The rows can still use the store.
+                self.has_failed, failure_count = True, failure_count + 1
+                self.say(f"{error}{site.nodes[0].log.read_text()[-2000:]}")
+                self.report("extract", "a part of the filling", "failed", "no failure", False)
+                if failure_count == FILL_FAILURE_COUNT_MAX:
+                    raise
         site.restart()
         self.say("the leader makes an image")
         site.wait_for("the upload of the image begins", lambda: any(site.bucket.glob("*/1/image/*")))
+
+    def join(self, site: Site) -> None:
+        site.join()
+        self.say("three nodes have the store")
 
     def write_log(self, site: Site) -> None:
         self.say(f"writing {self.long_seconds:.0f} s of log")
@@ -211,7 +227,8 @@ class Benchmark:
             log = pool.submit(self.attempt, "extract", self.write_log, large) if large and "extract" in rows else None
             if "outage" in rows:
                 pool.submit(self.attempt, "outage", self.outage)
-            if large and "promotion" in rows and self.attempt("promotion", Site.start_standbys, large):
+            has_joined = large and self.attempt("extract", self.join, large)
+            if large and has_joined and "promotion" in rows and self.attempt("promotion", Site.start_standbys, large):
                 self.say("the standbys have caught up")
                 ready.add("promotion")
             if "loss" in rows:

@@ -55,13 +55,19 @@ class Site(contextlib.ExitStack):
         # The ids of the workflows whose completion the cluster has acknowledged.
         self.completed: set[str] = set()
 
-    def start(self, is_archived: bool = True) -> None:
+    def bootstrap(self, *flags: object) -> None:
+        self.nodes = [self.enter_context(Node(PROGRAM, self.folder / "node-1", "--bootstrap", *flags))]
+        self.cluster_id = self.nodes[0].command("cluster", "status")["clusterID"]
+
+    def join(self, is_archived: bool = True) -> None:
         flags = self.flags if is_archived else ()
-        first = self.enter_context(Node(PROGRAM, self.folder / "node-1", "--bootstrap", *flags))
-        self.nodes = [first, *(self.enter_context(first.joined(f"node-{number}", *flags)) for number in (2, 3))]
-        self.cluster_id = first.command("cluster", "status")["clusterID"]
+        self.nodes += [self.enter_context(self.nodes[0].joined(f"node-{number}", *flags)) for number in (2, 3)]
         if is_archived:
             self.wait_until_archived()
+
+    def start(self, is_archived: bool = True) -> None:
+        self.bootstrap(*(self.flags if is_archived else ()))
+        self.join(is_archived)
 
     def start_standbys(self) -> None:
         self.standbys = [self.push(Standby(PROGRAM, self.folder / f"standby-{number}", *self.flags)) for number in (1, 2, 3)]

@@ -173,6 +173,15 @@ class ClusterWithStandbys(Cluster):
     def complete_restore(self):
         wait_for_voters(self.nodes[0].wait_until_running(), len(ALL))
 
+    def leave_archive(self):
+        """Replicas are compared at one index, so the renewals must end. The archive records first that the bound is lifted."""
+        for flags in ((*FLAGS, *ARCHIVE), FLAGS):
+            self.flags = flags
+            self.restart(ALL, signal.SIGTERM)
+            for node in self.nodes:
+                read = ("workflow", "list", "--address", node.address)
+                wait_for("the node serves", lambda read=read: self.processes.run(*read)[0] == 0)
+
     def verify_archive(self):
         """Of the old cluster and of the new one."""
         old, new = (self.processes.directory / "bucket").glob("*/1/log")

@@ -115,6 +115,8 @@ async def experiment(cluster, workers):
     assert workers.single_attempts and [key for key, count in workers.single_attempts.items() if count > 1] == []
     await calls.call("UpdateNamespace", namespace="far", config={"workflow_execution_retention_ttl": span(1)})
     await check_that_counts_equal_lists(calls)
+    if PROMOTES:
+        await asyncio.to_thread(cluster.leave_archive)
     await asyncio.to_thread(check_stores, cluster.processes, cluster.nodes)
 
 

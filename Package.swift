@@ -22,7 +22,7 @@ let imports: KeyValuePairs = [
     "Router": "Transport Protobuf Messages Access",
     "Cluster":
         "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule Synchronization",
-    "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd Logging DequeModule",
+    "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd DequeModule",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "Web": "Transport ProtoJSON Router Cluster Page Logging Glibc",
     "Model": "Messages",

@@ -87,6 +87,7 @@ package struct Promotion {
         throws(ArchiveError) -> MembershipState
     {
         var old = last.members
+        old.highestNodeID = standbys.map(\.highestProposer).reduce(old.highestNodeID, max)
         (old.groupIDs, old.protocolLevel) = (
             [.membership, .firstWorkflows], max(old.protocolLevel, last.protocolLevel)
         )

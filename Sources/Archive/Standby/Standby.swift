@@ -129,6 +129,7 @@ package final class Standby {
         let (chain, replayer) = try await open()
         let stop = try await replayer.advance(to: .end)
         (report.index, appliedMilliseconds, contactAt) = (replayer.index, replayer.milliseconds, now)
+        report.highestProposer = (replayer.machine as? any ReplayedMachine)?.proposers.max() ?? .none
         if case .seal(let seal) = stop { return try await pass(seal, chain, replayer) }
         // After a failure, only a write shows that the disk has room again.
         if report.problem != nil || now - flushedAt >= .milliseconds(Self.standbyFlushMilliseconds) {

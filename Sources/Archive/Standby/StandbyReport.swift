@@ -24,6 +24,8 @@ package struct StandbyReport: Equatable, Sendable {
     package var problem: String?
     /// False if the process ends after the promotion.
     package var willServe = true
+    /// The state may remember proposals of a node that the membership in the archive does not show yet.
+    var highestProposer = NodeID.none
     /// The keys that the standby can read a seal with. An empty id stands for no encryption.
     var keyIDs: [[UInt8]] = []
 
@@ -36,7 +38,7 @@ package struct StandbyReport: Equatable, Sendable {
         var writer = ByteWriter()
         record.write(to: &writer)
         writer.append(phase.rawValue)
-        for number in [index.rawValue, imageByteCount] { writer.append(varint: number) }
+        for number in [index.rawValue, imageByteCount, highestProposer.rawValue] { writer.append(varint: number) }
         writer.append(varint: willServe ? 1 : 0)
         writer.append(text: problem ?? "")
         writer.append(varint: UInt64(keyIDs.count))
@@ -51,7 +53,7 @@ package struct StandbyReport: Equatable, Sendable {
         guard let phase = Phase(rawValue: try reader.byte()) else { throw reader.expected("a phase") }
         self.phase = phase
         (index, imageByteCount) = (LogIndex(try reader.number()), try reader.number())
-        willServe = try reader.number() != 0
+        (highestProposer, willServe) = (NodeID(try reader.number()), try reader.number() != 0)
         let text = try reader.text()
         problem = text.isEmpty ? nil : text
         for _ in 0..<(try reader.count(minimumByteCount: 1)) { keyIDs.append(try reader.string()) }

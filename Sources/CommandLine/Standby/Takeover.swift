@@ -52,9 +52,9 @@ final class Takeover {
             // These may be the nodes of an earlier promotion, named by mistake for the way back.
             if let status = try? await old?.status() { try require(status, of: chain) }
         } else {
-            let promotion = try await prepare(chain, end)
+            try await prepare(chain, end)
             if command.check { return Console.show("✓ The promotion could begin. \(fence(after: end))") }
-            end = try await seal(chain, by: promotion)
+            end = try await seal(chain, by: try promotion(of: chain))
         }
         try await finish(chain, end)
     }
@@ -107,9 +107,12 @@ final class Takeover {
 
     private var proofWithoutStop: Promotion.Proof { command.oldClusterIsDown ? .oldClusterIsDown : .archivedBound }
 
-    private func prepare(_ chain: ArchiveChain, _ end: ObjectHeader) async throws -> Promotion {
-        let promotion = Promotion(chain: chain, standbys: try candidates.map(report), environment: environment)
-        _ = try promotion.draft(after: end, old == nil ? proofWithoutStop : .stopEntry(end.last))
+    private func promotion(of chain: ArchiveChain) throws -> Promotion {
+        Promotion(chain: chain, standbys: try candidates.map(report), environment: environment)
+    }
+
+    private func prepare(_ chain: ArchiveChain, _ end: ObjectHeader) async throws {
+        _ = try promotion(of: chain).draft(after: end, old == nil ? proofWithoutStop : .stopEntry(end.last))
         try await awaitStandbys(reaching: end.last)
         if let old {
             let status: ClusterStatusResponse
@@ -123,7 +126,6 @@ final class Takeover {
         if case .idle = candidates[0].state {
             Console.show("No standby runs on the directory, so its state is not checked. A promotion first catches up.")
         }
-        return promotion
     }
 
     private func require(_ status: ClusterStatusResponse, of chain: ArchiveChain) throws(ClientFailure) {

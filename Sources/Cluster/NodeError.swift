@@ -237,6 +237,7 @@ extension StorageError {
             \(directory) is in use by another process.
               • Stop that process, or give this node a --data-dir of its own.
             """
+        case .foreign(_, found: "standby-identity"): description
         case .foreign(let directory, let found):
             """
             \(directory) is not a data directory: it holds \(found) and no identity file.

@@ -207,7 +207,9 @@ def test_mistakes_stop_seal_and_delete_nothing(processes, tmp_path, bucket):
         ("could not read the seal", "--members", here, "--archive-key-file", "both", DOWN),
     ]:
         assert text in refusal(processes, *command, *flags)
-    assert "could begin" in succeed(processes, *command, "--members", here, "--from", old.address, "--check")
+    (tmp_path / "node.conf").write_text("[serve]\narchive = bucket\narchive-key-file = key\n")
+    check = ("--config", "node.conf", "--members", here, "--from", old.address, "--check")
+    assert "could begin" in succeed(processes, "standby", "promote", *check)
     standby.wait_until_following(put(processes, old, "still"))
     put(processes, other, "still")
     assert "key" in refusal(processes, "standby", *ARCHIVE, "--archive-key-file", "wrong", "--address", nobody)

@@ -115,6 +115,10 @@ struct Invocation {
         _ settings: [Setting], to command: CommandDescription
     ) throws(SettingsFailure) -> [Setting] {
         let (own, shared) = (settings.filter { $0.scope == command.scope }, settings.filter { $0.scope == nil })
+        if command.scope == .client {
+            // `standby promote` calls nodes as a client, and seals the archive that they are set to.
+            return own + settings.filter { $0.scope == .serve && $0.name.hasPrefix("archive") } + shared
+        }
         guard command.scope == .dev, shared.contains(where: { command.flag($0.name) != nil }) else {
             return own + shared
         }

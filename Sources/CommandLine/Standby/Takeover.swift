@@ -9,7 +9,7 @@ import RaftoralTransport
 /// The steps of `raftoral standby promote`. All checks come before the two steps that cannot be undone: the stop and the seal. It
 /// keeps no state of its own, so a repetition continues where the archive and the standbys are.
 final class Takeover {
-    /// `raftoral standby promote` asks the standbys this often.
+    /// `raftoral standby promote` asks the standbys at least this often.
     private static let promotionPollInterval = Nanoseconds.milliseconds(50)
 
     /// What a failure at this point leaves behind.
@@ -237,14 +237,15 @@ final class Takeover {
     /// Waits until `obstacle` returns nil. A text that it has not returned lately counts as progress.
     private func wait(extra: Nanoseconds = 0, _ obstacle: () async throws -> String?) async throws {
         let clock = environment.clock
-        var (recent, changedAt) = ([String](), clock.now)
+        var (recent, changedAt, pause) = ([String](), clock.now, Nanoseconds.milliseconds(2))
         while let text = try await obstacle() {
             if !recent.contains(text) { (recent, changedAt) = (recent.suffix(64) + [text], clock.now) }
             guard clock.now - changedAt < .seconds(command.timeout) + extra else {
                 throw ClientFailure("No progress within --timeout: \(text).", .unavailable)
             }
             progress.show(text)
-            await completed { done in _ = clock.schedule(after: Self.promotionPollInterval) { done(()) } }
+            await completed { done in _ = clock.schedule(after: pause) { done(()) } }
+            pause = min(2 * pause, Self.promotionPollInterval)
         }
     }
 

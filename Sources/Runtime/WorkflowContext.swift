@@ -287,6 +287,7 @@ public class WorkflowContext: @unchecked Sendable {
         var token = StepToken(keys: StepKeys(execution.run), position: position, epoch: execution.epoch, attempt: 1)
         var beginning = execution.runtime.clock.now
         var postponedCount: UInt32 = 0
+        var lastError: (any Error)?
         execution.openBodyCount += 1
         var isReported = false
         defer {
@@ -303,8 +304,12 @@ public class WorkflowContext: @unchecked Sendable {
             } catch is AttemptPostponed {
                 postponedCount += 1
                 try await execution.delay(AttemptPostponed.pace.backoff(after: postponedCount))
-                if token.attempt == 1 { beginning = execution.runtime.clock.now }
+                if lastError == nil { beginning = execution.runtime.clock.now }
+                if let lastError, execution.runtime.clock.now - beginning >= retry.durationMax?.nanoseconds ?? .max {
+                    return Outcome(failure: execution.runtime.bounded(describe(lastError)), attempt: token.attempt - 1)
+                }
             } catch {
+                lastError = error
                 guard execution.isRunning, !Task.isCancelled else { throw CancellationError() }
                 // What undoes something has no answers to give: it has to succeed.
                 let typed = WorkflowSaga.isUndoing ? nil : execution.typed(error)

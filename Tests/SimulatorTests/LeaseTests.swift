@@ -31,8 +31,8 @@ final class LeaseTests: ClusterOfThree {
 
     override var registry: WorkflowRegistry {
         var registry = WorkflowRegistry()
-        registry.register("failing") { [attempts] (context, _: Int) -> Int in
-            let retry = RetryPolicy(attemptCountMax: .max, backoffFactor: 1)
+        registry.register("failing") { [attempts] (context, seconds: Int) -> Int in
+            let retry = RetryPolicy(attemptCountMax: .max, backoffFactor: 1, durationMax: .seconds(seconds))
             return try await context.step("fail", timeout: .seconds(1), retry: retry, on: .threadPool) { token -> Int in
                 attempts.numbers.append(token.attempt)
                 throw Failure()
@@ -82,8 +82,9 @@ final class LeaseTests: ClusterOfThree {
         }
     }
 
-    private func startFailing(on machine: TestMachine) throws {
-        let start = StartWorkflowRequest(workflowID: "w", type: "failing", input: Payload(data: Array("1".utf8)))
+    private func startFailing(on machine: TestMachine, forSeconds seconds: Int = 3_600) throws {
+        let start = StartWorkflowRequest(
+            workflowID: "w", type: "failing", input: Payload(data: Array("\(seconds)".utf8)))
         _ = try XCTUnwrap(machine.ask { node throws(GRPCStatus) in try await node.startWorkflow(start) }).get()
         waitUntil("the step is tried") { attempts.numbers.count > 2 }
     }
@@ -119,6 +120,16 @@ final class LeaseTests: ClusterOfThree {
         XCTAssertTrue(machines[2].put("k", "v"))
         waitUntil("the step is tried again") { attempts.numbers.count > count }
         XCTAssertEqual(attempts.numbers, Array(1...UInt32(attempts.numbers.count)), "waiting uses up no attempt")
+    }
+
+    func testNoPostponedAttemptBeginsAfterTheDurationOfItsPolicy() throws {
+        try startFailing(on: machines[1], forSeconds: 5)
+        isArchiving = false
+        letTimePass(.seconds(7))
+        let count = attempts.numbers.count
+        isArchiving = true
+        waitUntil("the run fails") { machines[1].node?.workflows.engine.count(of: .failed) == 1 }
+        XCTAssertEqual(attempts.numbers.count, count)
     }
 
     func testACommandThatCommitsAfterTheLeaseIsAnsweredWhenItReturns() throws {

@@ -17,6 +17,8 @@ class ClusterOfThree: XCTestCase {
     /// What all machines know.
     var registry: WorkflowRegistry { WorkflowRegistry() }
     var limits: Limits { TestMachine.limits }
+    /// A minute passes after each join.
+    var idlesAfterJoins: Bool { true }
     var archive: ArchiveConfiguration? { nil }
     var protocolLevel: UInt32 { Version.protocolLevel }
 
@@ -27,7 +29,7 @@ class ClusterOfThree: XCTestCase {
             machine.limits = limits
             machine.archive = archive
             machine.protocolLevel = protocolLevel
-            let started = machine.start(peers: machines.first.map { [$0.address] } ?? [])
+            let started = machine.start(peers: machines.first.map { [$0.address] } ?? [], untilItLeads: idlesAfterJoins)
             guard case .success = started else { return XCTFail(machine.outcomeText) }
             machines.append(machine)
         }

@@ -20,12 +20,14 @@ final class LeaseTests: ClusterOfThree {
     private let attempts = Attempts()
     private var isArchiving = true
 
+    override var idlesAfterJoins: Bool { false }
     override var archive: ArchiveConfiguration? { archive(bound: 4_000) }
 
     override var limits: Limits {
         var limits = TestMachine.limits
         limits.node.pendingProposalCountMax = 20
-        limits.log.reserveByteCount = 1 << 20
+        limits.log.segmentByteCount = 256 << 10
+        (limits.log.reserveByteCount, limits.log.fillByteCount) = (64 << 10, 64 << 10)
         return limits
     }
 
@@ -170,7 +172,7 @@ final class LeaseTests: ClusterOfThree {
     }
 
     func testRenewalsUseTheReserveOfFullDisks() throws {
-        for machine in machines { machine.disk.limitCapacity(to: machine.disk.usedByteCount + (1 << 20)) }
+        for machine in machines { machine.disk.limitCapacity(to: machine.disk.usedByteCount + (300 << 10)) }
         waitUntil("all disks are full") { clusters.allSatisfy(\.disk.isFull) }
         XCTAssertFalse(machines[1].put("k", "v"))
         assertLeasesLast()

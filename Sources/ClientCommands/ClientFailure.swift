@@ -51,6 +51,9 @@ package struct ClientFailure: Error {
             case .unavailable where isCleartext && status.message.contains(" lost: "):
                 "\n  • The node may take TLS only: give the file of its CA by --tls-ca, or --tls for the system's CAs."
                     + "\n  • 'raftoral cluster status' shows whether the cluster has a leader."
+            // These refusals say themselves what to do.
+            case .unavailable
+            where status.message.contains("cluster has stopped") || status.message.contains("--archive"): ""
             case .unavailable:
                 "\n  • Check that a node runs at \(address); --address names another one."
                     + "\n  • 'raftoral cluster status' shows whether the cluster has a leader."

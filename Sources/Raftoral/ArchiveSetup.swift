@@ -1,3 +1,4 @@
+import Logging
 import RaftoralArchive
 import RaftoralBase
 import RaftoralCluster
@@ -15,16 +16,21 @@ final class ArchiveSetup {
 
     private init(_ store: any ObjectStore, _ keys: ArchiveKeys) { (self.store, self.keys) = (store, keys) }
 
-    static func open(_ configuration: ArchiveConfiguration?, on loop: EventLoop) async throws -> LoopOwned<
-        ArchiveSetup
-    >? {
-        guard let configuration else { return nil }
+    static func open(for node: NodeConfiguration, on loop: EventLoop, disk: any Disk, logger: Logger)
+        async throws -> LoopOwned<ArchiveSetup>?
+    {
+        guard let configuration = node.archive else { return nil }
+        // A deleted bucket or expired credentials must not cost a cluster its majority, one restart after the other.
+        let isMember = (try? disk.list(node.dataDirectory))?.contains("identity") ?? false
         if let problem = configuration.problem { throw ArchiveError.refused(problem) }
         let keys = try ArchiveKeys(file: configuration.keyFile, acceptsPlain: configuration.isPlain, disk: FileDisk())
         return try await loop.hop { () -> Result<LoopOwned<ArchiveSetup>, ArchiveError> in
             do throws(ObjectStoreError) {
                 let setup = ArchiveSetup(try ObjectStores.open(configuration.location, on: loop), keys)
-                if let failure = await setup.probe(on: loop), failure.kind == .refused { throw failure }
+                if let failure = await setup.probe(on: loop), failure.kind == .refused {
+                    guard isMember, !StoreProbe.isVerdict(failure) else { throw failure }
+                    logger.error("cannot use the archive", metadata: ["reason": "\(failure)"])
+                }
                 return .success(LoopOwned(setup, by: loop))
             } catch {
                 return .failure(.refused("Cannot use --archive: \(error)"))

@@ -101,7 +101,7 @@ public final class RunningNode: WorkflowClient {
         try register(&registry)
         let workflows = registry
         try configuration.prepareOutsideCalls()
-        let archive = try await ArchiveSetup.open(configuration.archive, on: loop)
+        let archive = try await ArchiveSetup.open(for: configuration, on: loop, disk: disk, logger: logger)
         let started = try await loop.hop { () -> Result<RunningNode, NodeError> in
             var generator = SystemRandomNumberGenerator()
             var configuration = configuration

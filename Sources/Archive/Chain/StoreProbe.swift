@@ -89,8 +89,13 @@ package struct StoreProbe {
         Array("Writer \(writer) of Raftoral has tried this store. You may delete this object.\n".utf8)
     }
 
+    private static let verdict = "cannot keep an archive"
+
+    /// The store has answered, and has broken its promise. Other refusals may pass, as when credentials are renewed.
+    package static func isVerdict(_ error: ObjectStoreError) -> Bool { error.description.contains(verdict) }
+
     private func broken(_ reason: String) -> ObjectStoreError {
         ObjectStoreError(
-            .refused, "\(store.location) cannot keep an archive: \(reason). Upgrade the store, or use another one")
+            .refused, "\(store.location) \(Self.verdict): \(reason). Upgrade the store, or use another one")
     }
 }

@@ -50,9 +50,15 @@ final class ArchiveChainTests: XCTestCase {
         }
     }
 
-    private func addImage(at index: UInt64) {
+    private func addImage(at index: UInt64, partCount: UInt64 = 1) {
         let image = ImageName(index: LogIndex(index), milliseconds: Int64(index), id: 1)
-        for name in [chain.names.part(0, of: image), chain.names.manifest(of: image)] { store.objects[name] = [] }
+        var manifest = ObjectHeader(.manifest)
+        (manifest.image, manifest.last, manifest.partCount, manifest.imageByteCount) = (
+            image, image.index, partCount, 9
+        )
+        let name = chain.names.manifest(of: image)
+        store.objects[chain.names.part(0, of: image)] = []
+        store.objects[name] = try? chain.codec.encode(manifest, [], as: name)
     }
 
     func testTheSecondWriterOfANameContinuesAfterTheFirst() async throws {
@@ -71,6 +77,14 @@ final class ArchiveChainTests: XCTestCase {
         let (late, end) = (try await append(11...50), try await chain.end())
         XCTAssertEqual(late, "below 21")
         XCTAssertEqual(end?.last, 40)
+    }
+
+    func testPruningDoesNotRelyOnAnImageThatLacksAPart() async throws {
+        for first in stride(from: UInt64(1), to: 40, by: 10) { try await append(first...first + 9) }
+        addImage(at: 15)
+        addImage(at: 25, partCount: 2)
+        let outcome = try await Pruner(chain).prune(before: 30)
+        XCTAssertEqual(outcome.keptImage?.index, 15)
     }
 
     func testAnImageCountsOnceTheChainHasReachedIt() async throws {

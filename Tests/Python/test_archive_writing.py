@@ -128,7 +128,34 @@ def test_an_older_copy_of_the_disks_does_not_continue_the_chain(processes, archi
     assert b"late shutdown" in before
     node = run("early", 30)
     wait_for("a warning", lambda: "it has other entries than this cluster" in str(status(processes, node)["notes"]))
+    # More than one object waits now, and a restart forgets the refusal.
+    for _ in range(12):
+        put(node, bytes(900_000))
+    node.end()
+    node = run("early", 1)
+    wait_for("a warning", lambda: "it has other entries than this cluster" in str(status(processes, node)["notes"]))
     assert archive.entries_without_gap() == before
+
+
+def test_an_image_that_has_lost_a_part_is_replaced(processes, archive):
+    (node,) = processes.cluster(1, *archive.flags)
+    wait_until_archived(node)
+    node.end()
+    next(archive.folder.glob("*/1/image/*/0")).unlink()
+    processes.node(*archive.flags, port=node.port)
+    wait_for("a second image", lambda: len(list(archive.folder.glob("*/1/image/*/manifest"))) == 2)
+
+
+def test_a_member_restarts_although_the_store_refuses_it(processes, archive):
+    (node,) = processes.cluster(1, *archive.flags)
+    node.end()
+    archive.folder.rename(archive.away)
+    archive.folder.touch()
+    code, _, errors = processes.run("--address", "127.0.0.1:0", "--bootstrap", *archive.flags)
+    assert code != 0 and "Cannot use --archive" in errors
+    node = processes.node(*archive.flags, port=node.port).wait_until_running()
+    put(node, b"without the archive")
+    wait_for("a warning", lambda: "cannot upload entries" in str(status(processes, node)["notes"]))
 
 
 @pytest.mark.parametrize(

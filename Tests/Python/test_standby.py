@@ -160,6 +160,18 @@ def test_three_standbys_fence_a_live_cluster_and_become_voters(processes):
     put(processes, standbys[0], "new")
 
 
+def test_an_old_cluster_stops_although_its_folder_was_deleted(processes, bucket):
+    old = first_node(processes)
+    standby, name = Standby(processes, *ARCHIVE).wait_until_following(put(processes, old, "old")), old.status().cluster_id
+    old.end()
+    promote(processes, [standby], *ARCHIVE, "--old-cluster-is-down")
+    (bucket / name).rename(bucket.parent / "deleted")
+    old = processes.node("--data-dir", "old", *ARCHIVE, port=old.port).wait_until_running()
+    wait_for("the old cluster stops", lambda: "the cluster has stopped" in old.err.text)
+    assert standby.status().cluster_id in refusal(processes, "variable", "put", "v", "fenced", "-a", old.address)
+    assert not (bucket / name).exists()
+
+
 def test_a_planned_switch_and_the_way_back_lose_nothing(processes, bucket):
     async def main():
         name, node, values = Name(), first_node(processes), []

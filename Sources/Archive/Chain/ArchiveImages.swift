@@ -51,6 +51,18 @@ package struct ArchiveImages {
         return header
     }
 
+    /// Returns the manifest if it is readable and all parts are listed. It needs no key, and reads no part.
+    func manifestIfWhole(_ image: ImageName) async throws(ArchiveError) -> ObjectHeader? {
+        let manifest: ObjectHeader?
+        do { manifest = try await chain.header(named: chain.names.manifest(of: image)) } catch {
+            if case .store = error { throw error }
+            return nil
+        }
+        guard let manifest else { return nil }
+        let names = Set(try await chain.allNames(in: "\(chain.names.imageFolder)\(image)/"))
+        return (0..<manifest.partCount).allSatisfy { names.contains(chain.names.part($0, of: image)) } ? manifest : nil
+    }
+
     /// Hands the file to `take` part by part, with the offset, and then checks it against the manifest.
     /// - Parameter mayRetry: decides whether a part is requested again after a transient failure, and may wait first.
     package func download(

@@ -22,7 +22,7 @@ package struct Pruner {
 
     /// Keeps the newest image that is not after `milliseconds`, and everything after it.
     package func prune(before milliseconds: Int64) async throws(ArchiveError) -> Outcome {
-        let kept = try await ArchiveImages(chain).newest { $0.milliseconds <= milliseconds }
+        let kept = try await newestWholeImage(until: milliseconds)
         var outcome = Outcome(keptImage: kept?.name)
         let (names, store) = (chain.names, chain.store)
         if let kept, try await chain.floor() < kept.logName {
@@ -42,6 +42,16 @@ package struct Pruner {
         }
         // Old floors stay: a list of a folder that changes may miss both a new name and a deleted one.
         return outcome
+    }
+
+    private func newestWholeImage(until milliseconds: Int64) async throws(ArchiveError) -> ChainedImage? {
+        let images = ArchiveImages(chain)
+        for image in try await images.complete().reversed() where image.milliseconds <= milliseconds {
+            if let chained = try await images.locate(image), try await images.manifestIfWhole(image) != nil {
+                return chained
+            }
+        }
+        return nil
     }
 
     private func delete(_ names: [String], _ outcome: inout Outcome) async throws(ArchiveError) {

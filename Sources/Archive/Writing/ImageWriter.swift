@@ -21,7 +21,7 @@ final class ImageWriter {
     private static let imageCheckInterval = Nanoseconds.seconds(60)
     /// An image whose upload makes no progress for so long is removed from the node's disk.
     private static let imageUploadPatience = Nanoseconds.seconds(120)
-    /// The pause after the node's disk has failed to make or keep an image for the archive.
+    /// The shortest pause after the node's disk has failed to make or keep an image for the archive.
     private static let imageRetryPause = Nanoseconds.seconds(10)
 
     var onUploaded: () -> Void = {}
@@ -34,8 +34,9 @@ final class ImageWriter {
     private let group: any Group
     private let configuration: ArchiveConfiguration
     private var upload: Upload?
+    private var located: ChainedImage?
     private var checked: (term: Term, at: Nanoseconds)?
-    private var diskFailure: (error: ArchiveError, at: Nanoseconds)?
+    private var diskFailure: (error: ArchiveError, retryAt: Nanoseconds)?
 
     init(_ chain: ArchiveChain, _ source: ArchiveSource, _ group: any Group, _ configuration: ArchiveConfiguration) {
         (self.chain, self.source, self.group, self.configuration) = (chain, source, group, configuration)
@@ -53,14 +54,17 @@ final class ImageWriter {
     ///   - lacking: the chain can continue only after an image that has this entry.
     ///   - mayBegin: false while the store is down, because a new copy of the state would be in vain.
     func uploadIfDue(after end: ObjectHeader?, lacking: LogIndex?, mayBegin: Bool) async throws(ArchiveError) {
-        if let diskFailure, node.clock.now < diskFailure.at + Self.imageRetryPause { throw diskFailure.error }
+        if let diskFailure, node.clock.now < diskFailure.retryAt { throw diskFailure.error }
+        let beginning = node.clock.now
         do {
             if upload == nil, mayBegin, try await isDue(end, lacking) { try await begin(after: end) }
             if let upload { try await finish(upload) }
         } catch {
             if case .storage = error {
-                diskFailure = (error, node.clock.now)
+                let (failed, now) = (upload, node.clock.now)
+                diskFailure = (error, now + max(Self.imageRetryPause, now - beginning))
                 abandon()
+                if let failed { await deleteParts(of: failed) }
             }
             if let upload, node.clock.now > upload.progressAt + Self.imageUploadPatience { abandon() }
             throw error
@@ -68,7 +72,7 @@ final class ImageWriter {
     }
 
     private func isDue(_ end: ObjectHeader?, _ lacking: LogIndex?) async throws(ArchiveError) -> Bool {
-        try await findNewest()
+        try await findNewest(end)
         if let lacking { return own?.last ?? 0 < lacking }
         guard let end, group.appliedIndex > newest?.last ?? 0 else { return false }
         guard let newest else { return true }
@@ -80,16 +84,34 @@ final class ImageWriter {
             || end.logByteCount > newest.logByteCount + max(source.storeByteCount, pace.logBeforeImageByteCountMin)
     }
 
-    /// A manifest that was deleted or is damaged leads to a new image.
-    private func findNewest() async throws(ArchiveError) {
-        let term = group.term
+    /// An image that has lost a part, its manifest or its link in the chain is replaced.
+    private func findNewest(_ end: ObjectHeader?) async throws(ArchiveError) {
+        let (term, images) = (group.term, ArchiveImages(chain))
         if let checked, checked.term == term, node.clock.now < checked.at + Self.imageCheckInterval { return }
-        let name = checked?.term == term ? newest?.image : try await ArchiveImages(chain).complete().last
         var found: ObjectHeader?
-        do { if let name { found = try await chain.header(named: chain.names.manifest(of: name)) } } catch {
-            if case .store = error { throw error }
+        if let name = checked?.term == term ? newest?.image : try await images.complete().last {
+            found = try await images.manifestIfWhole(name)
+            if name.index <= end?.last ?? 0, try await !isLinked(name) { found = nil }
         }
         (newest, checked) = (found, (term, node.clock.now))
+    }
+
+    private func isLinked(_ image: ImageName) async throws(ArchiveError) -> Bool {
+        do {
+            if let located, located.name == image { return try await chain.header(located.logName) != nil }
+            located = try await ArchiveImages(chain).locate(image)
+            return located != nil
+        } catch {
+            if case .store = error { throw error }
+            return false
+        }
+    }
+
+    /// Pruning would not reach these parts before another image is complete. A node that may not delete leaves them.
+    private func deleteParts(of upload: Upload) async {
+        for number in 0..<upload.manifest.partCount {
+            do { try await chain.store.delete(chain.names.part(number, of: upload.name)) } catch { return }
+        }
     }
 
     private func begin(after end: ObjectHeader?) async throws(ArchiveError) {

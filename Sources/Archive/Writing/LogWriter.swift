@@ -8,6 +8,8 @@ final class LogWriter {
     private static let gapPatience = Nanoseconds.seconds(3)
     /// The status reports a gap in the archive for so long.
     private static let gapNoticeTime = Nanoseconds.seconds(3_600)
+    /// A leader that has added nothing to the archive for so long looks for its end again.
+    private static let endTrustTime = Nanoseconds.seconds(300)
 
     var isProbed = true
     var boundMilliseconds: () -> UInt64? = { nil }
@@ -25,6 +27,12 @@ final class LogWriter {
     private let pace: ArchivePace
     /// The term in which `end` was looked up. Other leaders may have added many links since.
     private var endTerm: Term?
+    private var endAt: Nanoseconds = 0
+    /// This node's entries are known to continue this digest of the chain.
+    private var provenDigest: UInt64?
+    /// The proof reads all entries that wait, so its failure holds for the term.
+    private var disproof: (term: Term, error: ArchiveError)?
+    private var transferAt: Nanoseconds = 0
     private var lackingSince: Nanoseconds?
     private var gapAt: Nanoseconds?
     private var hasLostObjects = false
@@ -57,6 +65,8 @@ final class LogWriter {
             }
             isProbed = true
         }
+        if let disproof, disproof.term == group.term { throw disproof.error }
+        if successor == nil, node.clock.now > endAt + Self.endTrustTime { endTerm = nil }
         let target = group.appliedIndex
         while mayWrite {
             if !knowsEnd { try await findEnd() }
@@ -73,10 +83,25 @@ final class LogWriter {
     private func findEnd() async throws(ArchiveError) {
         let (term, archived) = (group.term, node.archive.index)
         let hint = archived.rawValue - min(archived.rawValue, UInt64(LogObject.logObjectEntryCountMax))
-        end = try await chain.end(near: LogIndex(hint))
-        (endTerm, lackingIndex, lackingSince) = (term, nil, nil)
+        var found = try await chain.end(near: LogIndex(hint))
+        if found == nil { found = try await deletedSeal() }
+        (end, endTerm, endAt, lackingIndex, lackingSince) = (found, term, node.clock.now, nil, nil)
         if end?.last ?? 0 < archived { hasLostObjects = true }
         if let end, end.last == group.appliedIndex, end.digestAfter == source.appliedDigest { didReach(end) }
+    }
+
+    /// The seal may be gone with this cluster's folder, while the first link of the successor still tells of it.
+    private func deletedSeal() async throws(ArchiveError) -> ObjectHeader? {
+        do {
+            for id in try await ArchiveChain.clusterIDs(in: chain.store) {
+                if let first = try await chain.chain(of: id).header(1), first.predecessor == chain.clusterID {
+                    return first.next(.seal)
+                }
+            }
+        } catch {
+            if error.isTransient { throw error }
+        }
+        return nil
     }
 
     private func append(_ object: LogObject) async throws(ArchiveError) {
@@ -89,11 +114,12 @@ final class LogWriter {
             (gapCount, gapAt) = (gapCount + 1, node.clock.now)
             node.log(.warning, "the archive continues after a gap", ["first": "\(link.first)", "last": "\(link.last)"])
         }
+        if link.digestAfter == object.header.digestAfter { provenDigest = link.digestAfter }
         didReach(link)
     }
 
     private func didReach(_ link: ObjectHeader) {
-        (end, lackingIndex, lackingSince) = (link, nil, nil)
+        (end, endAt, lackingIndex, lackingSince) = (link, node.clock.now, nil, nil)
         guard mayWrite, link.last <= source.lastIndex else { return }
         let age = link.lastMilliseconds == 0 ? 0 : UInt64(clamping: group.milliseconds - link.lastMilliseconds)
         node.archive.advance(to: link.last, ageMilliseconds: age)
@@ -115,11 +141,30 @@ final class LogWriter {
         let object = await chain.work.run {
             LogObject(header, entries: Array(entries.prefix(LogObject.logObjectEntryCountMax)))
         }
-        guard object.header.last != applied || object.header.digestAfter == digest else {
-            endTerm = nil
-            throw foreign(end, "it has other entries than this cluster")
+        if provenDigest == end.digestAfter { return object }
+        // Nodes that were started from older copies of their disks have other entries under the same indexes.
+        guard let reached = await self.digest(after: object.header, at: applied) else { return nil }
+        guard reached == digest else {
+            let error = foreign(end, "it has other entries than this cluster")
+            disproof = (group.term, error)
+            throw error
         }
+        provenDigest = end.digestAfter
         return object
+    }
+
+    /// Continues the link's digest by this node's entries. The result is nil if it lacks some.
+    private func digest(after link: ObjectHeader, at index: LogIndex) async -> UInt64? {
+        var reached = link
+        while reached.last < index {
+            guard let entries = await source.entries(from: reached.last + 1, byteCountMax: pace.logObjectByteCountMax),
+                !entries.isEmpty
+            else { return nil }
+            reached = await chain.work.run { [reached] in
+                LogObject(reached, entries: entries.filter { $0.index <= index }).header
+            }
+        }
+        return reached.digestAfter
     }
 
     private func gap() -> LogObject? {
@@ -132,6 +177,11 @@ final class LogWriter {
             return nil
         }
         guard let manifest = images.own, manifest.last >= header.first else {
+            // A voter with the entries may return during a long upload. Each attempt holds up proposals.
+            if end != nil, node.clock.now >= transferAt + 4 * Self.gapPatience {
+                transferAt = node.clock.now
+                source.transferLeadership(toHolderOf: header.first)
+            }
             lackingIndex = header.first
             onImageWanted()
             return nil

@@ -235,7 +235,7 @@ interface NodeReport extends Strings<"nodeId" | "address" | "lagEntryCount" | "d
     Strings<"certificateExpiryMilliseconds">;
 }
 
-interface ClusterReport extends Strings<"health" | "verdict" | "clusterId" | "answeringNodeId" | "backupMilliseconds"> {
+interface ClusterReport extends Strings<"health" | "verdict" | "clusterId" | "answeringNodeId" | "backupMilliseconds" | "archiveMilliseconds"> {
   notes?: string[];
   nodes?: NodeReport[];
   events?: Strings<"milliseconds" | "text">[];

@@ -115,6 +115,7 @@ def problems(their_play, ours):
     ]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("scene", SCENES)
 def test_a_client_misses_nothing_that_temporal_sends(plays, processes, scene):
     def replay():

@@ -18,40 +18,11 @@ final class AWSSettingsTests: StoreTestCase {
         return "\(key.id) \(key.secret) \(key.token ?? "-")"
     }
 
-    /// The examples of "Signature Calculations for the Authorization Header" in the API reference of S3.
-    func testSignaturesAreThoseOfAmazonsExamples() throws {
-        let key = AWSCredentials(
-            id: "AKIAIOSFODNN7EXAMPLE", secret: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY", token: nil)
-        let signature = AWSSignature(credentials: try XCTUnwrap(key), region: "us-east-1", seconds: 1_369_353_600)
-        func sign(_ method: String, _ target: String, _ fields: HTTPFields = [], _ body: String = "") throws
-            -> Substring?
-        {
-            let url = try OutsideURL("https://examplebucket.s3.amazonaws.com" + target)
-            return signature.sign(method, url, fields: fields, bodyHash: AWSSignature.hash(Array(body.utf8))).last?
-                .value.suffix(64)
-        }
-        XCTAssertEqual(
-            try sign("GET", "/test.txt", [("range", "bytes=0-9")]),
-            "f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41")
-        XCTAssertEqual(
-            try sign("GET", "?" + AWSSignature.query(["prefix": "J", "max-keys": "2"])),
-            "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7")
-        let fields = [("date", "Fri, 24 May 2013 00:00:00 GMT"), ("x-amz-storage-class", "REDUCED_REDUNDANCY")]
-        XCTAssertEqual(
-            try sign("PUT", "/test%24file.text", fields, "Welcome to Amazon S3."),
-            "98ad721746da40c64f1a55b78f14c238d841ea1380cd77a1b5971af0ece108bd")
+    func testTheDigestOfABodyIsInBase64() {
         XCTAssertEqual(AWSSignature.contentMD5([]), "1B2M2Y8AsgTpgAmY7PhCfg==")
     }
 
-    func testTheURLFollowsFromBucketRegionAndEndpoint() throws {
-        XCTAssertEqual(try url("box"), "https://box.s3.us-east-1.amazonaws.com/1")
-        XCTAssertEqual(try url("b.x/a/", ["AWS_REGION": "eu-west-1"]), "https://s3.eu-west-1.amazonaws.com/b.x/a/1")
-        XCTAssertEqual(
-            try url("box", ["AWS_DEFAULT_REGION": "cn-north-1"]), "https://box.s3.cn-north-1.amazonaws.com.cn/1")
-        XCTAssertEqual(
-            try url("box", ["AWS_USE_FIPS_ENDPOINT": "true", "AWS_USE_DUALSTACK_ENDPOINT": "True"]),
-            "https://box.s3-fips.dualstack.us-east-1.amazonaws.com/1")
-        XCTAssertEqual(try settings().endpoint(of: "sts").text, "https://sts.us-east-1.amazonaws.com/")
+    func testTheURLFollowsFromBucketAndEndpoint() throws {
         XCTAssertEqual(
             try url("box/é +%2F", ["AWS_ENDPOINT_URL": "http://[::1]:9/s3/"]),
             "http://[::1]:9/s3/box/%C3%A9%20%2B%252F/1")

@@ -77,7 +77,7 @@ bench-soak: build ## MINUTES=30 of full load on one node: do rate, p99 and memor
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/soak.py --minutes $(or $(MINUTES),30) --scale $(or $(SCALE),1)
 
-bench-archive: build ## loss, cost, extract and promotion (20 minutes, 45 GiB of disk); ROWS="loss rate", SCALE=0.01
+bench-archive: build ## loss, cost, extract and promotion (25 minutes, 45 GiB of disk); ROWS="loss rate", SCALE=0.01
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/archive.py --scale $(or $(SCALE),1) $(ROWS)
 

@@ -61,10 +61,9 @@ final class ImageWriter {
             if let upload { try await finish(upload) }
         } catch {
             if case .storage = error {
-                let (failed, now) = (upload, node.clock.now)
+                let now = node.clock.now
                 diskFailure = (error, now + max(Self.imageRetryPause, now - beginning))
                 abandon()
-                if let failed { await deleteParts(of: failed) }
             }
             if let upload, node.clock.now > upload.progressAt + Self.imageUploadPatience { abandon() }
             throw error
@@ -104,13 +103,6 @@ final class ImageWriter {
         } catch {
             if case .store = error { throw error }
             return false
-        }
-    }
-
-    /// Pruning would not reach these parts before another image is complete. A node that may not delete leaves them.
-    private func deleteParts(of upload: Upload) async {
-        for number in 0..<upload.manifest.partCount {
-            do { try await chain.store.delete(chain.names.part(number, of: upload.name)) } catch { return }
         }
     }
 

@@ -55,6 +55,10 @@ extension Node {
         try cluster.inspectStore { database in Result { try query(database) } }?.get()
     }
 
+    package var isReplacingStore: Bool {
+        do { return try observeStore { _ in } == nil } catch { return false }
+    }
+
     /// With its whole history. Looking changes nothing of the cache.
     private func wholeRun(_ name: RunName) throws -> Execution? {
         let engine = workflows.engine

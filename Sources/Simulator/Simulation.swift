@@ -248,13 +248,14 @@ final class Simulation {
         }
     }
 
+    /// A node counts an image as applied before that has become its store. Until then the checks cannot read its runs.
     private var allAppliedTheSame: Bool {
         let nodes = active.map(\.node)
         guard let first = nodes.first??.observedGroups.map(\.appliedIndex) else { return false }
         return nodes.allSatisfy { node in
             node?.observedGroups.map(\.appliedIndex) == first
                 && node?.observedGroups.allSatisfy { $0.appliedIndex == $0.lastIndex } == true
-        }
+        } && !nodes.contains { $0?.isReplacingStore == true }
     }
 
     var whatIsMissing: String {

@@ -3,11 +3,13 @@ import FoundationEssentials
 import Raftoral
 import RaftoralBase
 import RaftoralClientCommands
+import RaftoralStorage
 
 @main
 struct RaftoralCommand: ParsableCommand {
     static func main() {
         StandardDescriptors.open()
+        StateDatabase.skipMemoryStatistics()
         let arguments: [String]
         do throws(ProgramArguments.Malformed) {
             arguments = Array(try ProgramArguments.read().dropFirst())

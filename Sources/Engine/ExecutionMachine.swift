@@ -22,6 +22,7 @@ public final class ExecutionMachine {
     public var components: [any Component] = []
     /// The component that applies schedule commands.
     package var scheduler: (any Scheduler)?
+    package private(set) lazy var weakTarget = WeakTarget(self)
     package var zones = TimeZones()
     package let endpoints = NexusEndpoints()
     package var deploymentChanges = DeploymentChanges()

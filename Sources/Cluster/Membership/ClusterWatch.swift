@@ -46,9 +46,10 @@ final class ClusterWatch {
         guard leader != .none else { return watchElection(of: group, now) }
         leaderlessSince[group.id] = nil
         let former = leaders[group.id]
+        guard former != leader || leaderless.contains(group.id) else { return }
         leaders[group.id] = leader
         let details = described(leader).merging(["group": "\(group.id)", "term": "\(group.core.term)"]) { $1 }
-        if group.id != .membership, former != leader || leaderless.contains(group.id) {
+        if group.id != .membership {
             note("Node \(leader) leads\(former.map { $0 == leader ? " again" : ", after node \($0)" } ?? "").")
         }
         if leaderless.remove(group.id) != nil { node.log(.warning, "a group has a leader again", details) }

@@ -45,7 +45,17 @@ public struct PendingList<Element: Pending>: Sequence {
 
     public var isEmpty: Bool { count == 0 }
 
-    public func makeIterator() -> some IteratorProtocol<Element> { slots.lazy.compactMap { $0 }.makeIterator() }
+    public func makeIterator() -> some IteratorProtocol<Element> { Occupied(slots: slots.makeIterator()) }
+
+    /// A lazy `compactMap` would look up the metadata of five generic types for each loop.
+    private struct Occupied: IteratorProtocol {
+        var slots: IndexingIterator<[Element?]>
+
+        mutating func next() -> Element? {
+            while let slot = slots.next() { if let slot { return slot } }
+            return nil
+        }
+    }
 
     // MARK: - Finding
 

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTelemetry
 import RaftoralWorkflows
@@ -9,11 +10,12 @@ final class ScheduleDeadlines: TimedJob {
     /// A batch ends with the schedule that exceeds this.
     private static let batchByteCount = 4 << 20
 
-    private weak var workflows: Workflows?
+    private weak var weakWorkflows: WeakTarget<Workflows>?
     private(set) var inFlightCount = 0
 
-    init(_ workflows: Workflows) { self.workflows = workflows }
+    init(_ workflows: Workflows) { weakWorkflows = workflows.weakTarget }
 
+    private var workflows: Workflows? { weakWorkflows?.object }
     private var schedules: Schedules? { workflows?.engine.scheduler as? Schedules }
 
     var nextDueMilliseconds: Int64? { schedules?.deadlines.first?.milliseconds }

@@ -44,14 +44,15 @@ package final class Schedules: Feature {
     var byteCountLimit = Schedules.byteCountMax
     var changes = ScheduleTables.Changes()
     /// It owns the schedules.
-    private weak var engine: ExecutionMachine?
+    private weak var weakEngine: WeakTarget<ExecutionMachine>?
+    private var engine: ExecutionMachine? { weakEngine?.object }
 
     var rules: Rules { engine?.rules ?? .newest }
 
     package static var tables: Tables { ScheduleTables.tables }
 
     package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
-        self.engine = engine
+        weakEngine = engine.weakTarget
         engine.scheduler = self
         guard let database = stored?.database else { return }
         engine.zones = try ScheduleTables.load(from: database) { index(nil, as: $0) }

@@ -208,6 +208,10 @@ package final class StateDatabase {
         return statement
     }
 
+    /// SQLite takes one lock for the whole process at each allocation, only for its statistics (`SQLITE_CONFIG_MEMSTATUS`).
+    /// A program that embeds a node may rely on them. Precondition: the process has one thread, and has not used SQLite.
+    package static func skipMemoryStatistics() { raftoral_sqlite_skip_memory_statistics() }
+
     /// A statement that is not kept. It must not outlive the piece of work.
     package func prepare(_ sql: String, _ values: [StateValue] = []) throws(StorageError) -> StateStatement {
         var prepared: OpaquePointer?

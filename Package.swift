@@ -230,18 +230,12 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
     package.products = []
 }
 
-/// One compiler process for each module, also in a debug build.
-let wholeModule = ["-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2"]
-
-// `make test` only: the libraries are optimized, which the long tests repay many times. Assertions stay on.
+// `make test` only: a release build with assertions, whose tests and programs are not optimized. In a debug build,
+// ArgumentParser validates all declarations again and again, and each command of a test takes ten times as long.
 if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
-    let flags = ["-O", "-assert-config", "Debug"] + wholeModule
-    for target in package.targets where target.type == .regular {
-        if target.swiftSettings == nil {
-            target.cSettings = [.unsafeFlags(["-O2"])]
-        } else {
-            target.swiftSettings? += [.unsafeFlags(flags)]
-        }
+    for target in package.targets {
+        let flags = target.type == .regular ? ["-assert-config", "Debug"] : ["-Onone"]
+        target.swiftSettings? += [.define("DEBUG"), .unsafeFlags(flags + ["-enable-testing", "-disable-cmo"])]
     }
 }
 
@@ -263,5 +257,6 @@ if Context.environment["RAFTORAL_FUZZ"] != nil {
     let fuzzer = program("raftoral-fuzz", "Tests/Fuzz", "Legacy Features StorageTesting Web Simulator ObjectStores")
     fuzzer.swiftSettings = strict + [.unsafeFlags(["-parse-as-library"])]
     package.targets.append(fuzzer)
+    let wholeModule = ["-whole-module-optimization", "-disable-batch-mode", "-num-threads", "2"]
     for target in package.targets where target.type == .regular { target.swiftSettings? += [.unsafeFlags(wholeModule)] }
 }

@@ -26,8 +26,8 @@ mkdir -p "$part_logs"
 
 # Optimized libraries take longer to build, and the tests repay that several times. Assertions and overflow checks stay on.
 # The build has its own folder, so that it and `swift build` do not undo each other.
-swift_options=(--scratch-path .build/test -debug-info-format "${DEBUG_INFO:-none}")
-bin=$PWD/.build/test/debug
+swift_options=(-c release --scratch-path .build/test -debug-info-format "${DEBUG_INFO:-none}")
+bin=$PWD/.build/test/release
 
 # Before parts run beside each other: apt and SwiftPM each allow one writer.
 packages() {

@@ -41,6 +41,7 @@ def helped(text: str) -> dict[str, str]:
     for names, rest in re.findall(r"^  (-[\w-]+(?:, -[\w-]+)*)(.*)$", options, re.MULTILINE):
         default = re.search(r"\(default:\s+([^;)]+)", rest)
         for name in names.split(", "):
+            assert name not in flags or name == "--version", f"{name} is declared twice"
             flags[name] = default[1].strip() if default else flags.get(name, "")
     return flags
 

@@ -353,7 +353,9 @@ extension Network {
     /// What all the names stand for now, each address once. A name that stands for one address stays itself, so that
     /// errors tell it; so does one that cannot be resolved: whoever connects gets the reason. For each other address the name
     /// comes with it.
-    func resolveAll(_ names: [HostPort], completion: @escaping ([HostPort], _ names: [HostPort: HostPort]) -> Void) {
+    package func resolveAll(
+        _ names: [HostPort], completion: @escaping ([HostPort], _ names: [HostPort: HostPort]) -> Void
+    ) {
         var found = [[HostPort]](repeating: [], count: names.count)
         var left = names.count
         if names.isEmpty { return completion([], [:]) }

@@ -29,7 +29,7 @@ public final class DataDirectory {
     /// What a directory may hold that no node has made its own yet, a crash on the way there included.
     private static let namesBeforeIdentity: Set<String> = [
         lockName, IdentityFile.temporaryName, JoinTokenFile.name, JoinTokenFile.temporaryName, "lost+found", "backup",
-        StandbyFile.temporaryName,
+        StandbyFile.temporaryName, FoundingFile.name, FoundingFile.temporaryName,
     ]
 
     /// Creates the directory when it is missing, locks it, and reads the identity in it. Blocks.

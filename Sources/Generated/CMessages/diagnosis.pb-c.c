@@ -2107,7 +2107,7 @@ const ProtobufCMessageDescriptor raftoral__cluster_report__descriptor =
   (ProtobufCMessageInit) raftoral__cluster_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__node_report__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raftoral__node_report__field_descriptors[11] =
 {
   {
     "node_id",
@@ -2217,6 +2217,30 @@ static const ProtobufCFieldDescriptor raftoral__node_report__field_descriptors[9
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_non_voter",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NodeReport, is_non_voter),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "successor_node_id",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NodeReport, successor_node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__node_report__field_indices_by_name[] = {
   1,   /* field[1] = address */
@@ -2224,15 +2248,18 @@ static const unsigned raftoral__node_report__field_indices_by_name[] = {
   6,   /* field[6] = disk_problem */
   8,   /* field[8] = facts */
   4,   /* field[4] = is_leader */
+  9,   /* field[9] = is_non_voter */
   3,   /* field[3] = is_voter */
   5,   /* field[5] = lag_entry_count */
   0,   /* field[0] = node_id */
+  10,   /* field[10] = successor_node_id */
   7,   /* field[7] = version */
 };
-static const ProtobufCIntRange raftoral__node_report__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__node_report__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 20, 9 },
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__node_report__descriptor =
 {
@@ -2242,10 +2269,10 @@ const ProtobufCMessageDescriptor raftoral__node_report__descriptor =
   "Raftoral__NodeReport",
   "raftoral",
   sizeof(Raftoral__NodeReport),
-  9,
+  11,
   raftoral__node_report__field_descriptors,
   raftoral__node_report__field_indices_by_name,
-  1,  raftoral__node_report__number_ranges,
+  2,  raftoral__node_report__number_ranges,
   (ProtobufCMessageInit) raftoral__node_report__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -772,6 +772,231 @@ void   raftoral__command_origin__free_unpacked
   assert(message->base.descriptor == &raftoral__command_origin__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__meet_request__init
+                     (Raftoral__MeetRequest         *message)
+{
+  static const Raftoral__MeetRequest init_value = RAFTORAL__MEET_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__meet_request__get_packed_size
+                     (const Raftoral__MeetRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__meet_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__meet_request__pack
+                     (const Raftoral__MeetRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__meet_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__meet_request__pack_to_buffer
+                     (const Raftoral__MeetRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__meet_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__MeetRequest *
+       raftoral__meet_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__MeetRequest *)
+     protobuf_c_message_unpack (&raftoral__meet_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__meet_request__free_unpacked
+                     (Raftoral__MeetRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__meet_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__founder__init
+                     (Raftoral__Founder         *message)
+{
+  static const Raftoral__Founder init_value = RAFTORAL__FOUNDER__INIT;
+  *message = init_value;
+}
+size_t raftoral__founder__get_packed_size
+                     (const Raftoral__Founder *message)
+{
+  assert(message->base.descriptor == &raftoral__founder__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__founder__pack
+                     (const Raftoral__Founder *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__founder__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__founder__pack_to_buffer
+                     (const Raftoral__Founder *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__founder__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Founder *
+       raftoral__founder__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Founder *)
+     protobuf_c_message_unpack (&raftoral__founder__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__founder__free_unpacked
+                     (Raftoral__Founder *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__founder__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__roster__init
+                     (Raftoral__Roster         *message)
+{
+  static const Raftoral__Roster init_value = RAFTORAL__ROSTER__INIT;
+  *message = init_value;
+}
+size_t raftoral__roster__get_packed_size
+                     (const Raftoral__Roster *message)
+{
+  assert(message->base.descriptor == &raftoral__roster__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__roster__pack
+                     (const Raftoral__Roster *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__roster__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__roster__pack_to_buffer
+                     (const Raftoral__Roster *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__roster__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Roster *
+       raftoral__roster__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Roster *)
+     protobuf_c_message_unpack (&raftoral__roster__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__roster__free_unpacked
+                     (Raftoral__Roster *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__roster__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__meet_response__init
+                     (Raftoral__MeetResponse         *message)
+{
+  static const Raftoral__MeetResponse init_value = RAFTORAL__MEET_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__meet_response__get_packed_size
+                     (const Raftoral__MeetResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__meet_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__meet_response__pack
+                     (const Raftoral__MeetResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__meet_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__meet_response__pack_to_buffer
+                     (const Raftoral__MeetResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__meet_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__MeetResponse *
+       raftoral__meet_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__MeetResponse *)
+     protobuf_c_message_unpack (&raftoral__meet_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__meet_response__free_unpacked
+                     (Raftoral__MeetResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__meet_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__founding_record__init
+                     (Raftoral__FoundingRecord         *message)
+{
+  static const Raftoral__FoundingRecord init_value = RAFTORAL__FOUNDING_RECORD__INIT;
+  *message = init_value;
+}
+size_t raftoral__founding_record__get_packed_size
+                     (const Raftoral__FoundingRecord *message)
+{
+  assert(message->base.descriptor == &raftoral__founding_record__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__founding_record__pack
+                     (const Raftoral__FoundingRecord *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__founding_record__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__founding_record__pack_to_buffer
+                     (const Raftoral__FoundingRecord *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__founding_record__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FoundingRecord *
+       raftoral__founding_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FoundingRecord *)
+     protobuf_c_message_unpack (&raftoral__founding_record__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__founding_record__free_unpacked
+                     (Raftoral__FoundingRecord *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__founding_record__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__discovery_request__init
                      (Raftoral__DiscoveryRequest         *message)
 {
@@ -5773,6 +5998,352 @@ const ProtobufCMessageDescriptor raftoral__command_origin__descriptor =
   raftoral__command_origin__field_indices_by_name,
   1,  raftoral__command_origin__number_ranges,
   (ProtobufCMessageInit) raftoral__command_origin__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__meet_request__field_descriptors[2] =
+{
+  {
+    "cluster_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetRequest, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "node_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetRequest, node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__meet_request__field_indices_by_name[] = {
+  0,   /* field[0] = cluster_id */
+  1,   /* field[1] = node_id */
+};
+static const ProtobufCIntRange raftoral__meet_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__meet_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.MeetRequest",
+  "MeetRequest",
+  "Raftoral__MeetRequest",
+  "raftoral",
+  sizeof(Raftoral__MeetRequest),
+  2,
+  raftoral__meet_request__field_descriptors,
+  raftoral__meet_request__field_indices_by_name,
+  1,  raftoral__meet_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__meet_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__founder__field_descriptors[4] =
+{
+  {
+    "token",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Founder, token),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "address",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Founder, address),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "protocol_level",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Founder, protocol_level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Founder, started_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__founder__field_indices_by_name[] = {
+  1,   /* field[1] = address */
+  2,   /* field[2] = protocol_level */
+  3,   /* field[3] = started_milliseconds */
+  0,   /* field[0] = token */
+};
+static const ProtobufCIntRange raftoral__founder__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__founder__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.Founder",
+  "Founder",
+  "Raftoral__Founder",
+  "raftoral",
+  sizeof(Raftoral__Founder),
+  4,
+  raftoral__founder__field_descriptors,
+  raftoral__founder__field_indices_by_name,
+  1,  raftoral__founder__number_ranges,
+  (ProtobufCMessageInit) raftoral__founder__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__roster__field_descriptors[1] =
+{
+  {
+    "founders",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Roster, n_founders),
+    offsetof(Raftoral__Roster, founders),
+    &raftoral__founder__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__roster__field_indices_by_name[] = {
+  0,   /* field[0] = founders */
+};
+static const ProtobufCIntRange raftoral__roster__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__roster__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.Roster",
+  "Roster",
+  "Raftoral__Roster",
+  "raftoral",
+  sizeof(Raftoral__Roster),
+  1,
+  raftoral__roster__field_descriptors,
+  raftoral__roster__field_indices_by_name,
+  1,  raftoral__roster__number_ranges,
+  (ProtobufCMessageInit) raftoral__roster__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__meet_response__field_descriptors[6] =
+{
+  {
+    "node",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetResponse, node),
+    &raftoral__founder__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "roster",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetResponse, roster),
+    &raftoral__roster__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetResponse, member),
+    &raftoral__discovery_response__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "founder_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetResponse, founder_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_non_voter",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetResponse, is_non_voter),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_caller_released",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetResponse, is_caller_released),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__meet_response__field_indices_by_name[] = {
+  3,   /* field[3] = founder_count */
+  5,   /* field[5] = is_caller_released */
+  4,   /* field[4] = is_non_voter */
+  2,   /* field[2] = member */
+  0,   /* field[0] = node */
+  1,   /* field[1] = roster */
+};
+static const ProtobufCIntRange raftoral__meet_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__meet_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.MeetResponse",
+  "MeetResponse",
+  "Raftoral__MeetResponse",
+  "raftoral",
+  sizeof(Raftoral__MeetResponse),
+  6,
+  raftoral__meet_response__field_descriptors,
+  raftoral__meet_response__field_indices_by_name,
+  1,  raftoral__meet_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__meet_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__founding_record__field_descriptors[4] =
+{
+  {
+    "roster",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FoundingRecord, roster),
+    &raftoral__roster__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "common_tokens",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__FoundingRecord, n_common_tokens),
+    offsetof(Raftoral__FoundingRecord, common_tokens),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "founder_count_max",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FoundingRecord, founder_count_max),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "claim",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FoundingRecord, claim),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__founding_record__field_indices_by_name[] = {
+  3,   /* field[3] = claim */
+  1,   /* field[1] = common_tokens */
+  2,   /* field[2] = founder_count_max */
+  0,   /* field[0] = roster */
+};
+static const ProtobufCIntRange raftoral__founding_record__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__founding_record__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FoundingRecord",
+  "FoundingRecord",
+  "Raftoral__FoundingRecord",
+  "raftoral",
+  sizeof(Raftoral__FoundingRecord),
+  4,
+  raftoral__founding_record__field_descriptors,
+  raftoral__founding_record__field_indices_by_name,
+  1,  raftoral__founding_record__number_ranges,
+  (ProtobufCMessageInit) raftoral__founding_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 #define raftoral__discovery_request__field_descriptors NULL
@@ -11269,7 +11840,7 @@ const ProtobufCMessageDescriptor raftoral__upgrade_response__descriptor =
   (ProtobufCMessageInit) raftoral__upgrade_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__join_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__join_request__field_descriptors[6] =
 {
   {
     "address",
@@ -11331,10 +11902,23 @@ static const ProtobufCFieldDescriptor raftoral__join_request__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_non_voter",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__JoinRequest, is_non_voter),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__join_request__field_indices_by_name[] = {
   0,   /* field[0] = address */
   3,   /* field[3] = highest_known_node_id */
+  5,   /* field[5] = is_non_voter */
   1,   /* field[1] = node_id */
   4,   /* field[4] = protocol_level */
   2,   /* field[2] = request_id */
@@ -11342,7 +11926,7 @@ static const unsigned raftoral__join_request__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__join_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__join_request__descriptor =
 {
@@ -11352,14 +11936,14 @@ const ProtobufCMessageDescriptor raftoral__join_request__descriptor =
   "Raftoral__JoinRequest",
   "raftoral",
   sizeof(Raftoral__JoinRequest),
-  5,
+  6,
   raftoral__join_request__field_descriptors,
   raftoral__join_request__field_indices_by_name,
   1,  raftoral__join_request__number_ranges,
   (ProtobufCMessageInit) raftoral__join_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__cluster_member__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__cluster_member__field_descriptors[6] =
 {
   {
     "node_id",
@@ -11409,18 +11993,44 @@ static const ProtobufCFieldDescriptor raftoral__cluster_member__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_non_voter",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterMember, is_non_voter),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "successor_node_id",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterMember, successor_node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__cluster_member__field_indices_by_name[] = {
   1,   /* field[1] = address */
   3,   /* field[3] = disk_problem */
+  4,   /* field[4] = is_non_voter */
   0,   /* field[0] = node_id */
   2,   /* field[2] = protocol_level */
+  5,   /* field[5] = successor_node_id */
 };
 static const ProtobufCIntRange raftoral__cluster_member__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 12, 3 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__cluster_member__descriptor =
 {
@@ -11430,7 +12040,7 @@ const ProtobufCMessageDescriptor raftoral__cluster_member__descriptor =
   "Raftoral__ClusterMember",
   "raftoral",
   sizeof(Raftoral__ClusterMember),
-  4,
+  6,
   raftoral__cluster_member__field_descriptors,
   raftoral__cluster_member__field_indices_by_name,
   2,  raftoral__cluster_member__number_ranges,
@@ -12644,10 +13254,11 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[9] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[10] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
+  { "Meet", &raftoral__meet_request__descriptor, &raftoral__meet_response__descriptor },
   { "StreamMessages", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "ReadImage", &raftoral__read_image_request__descriptor, &raftoral__read_image_response__descriptor },
   { "OfferImage", &raftoral__offer_image_request__descriptor, &raftoral__offer_image_response__descriptor },
@@ -12658,14 +13269,15 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
   1,        /* Discover */
-  7,        /* Forward */
-  5,        /* Handshake */
-  4,        /* OfferImage */
-  3,        /* ReadImage */
-  6,        /* ReportInstances */
-  8,        /* RunNexusTask */
+  8,        /* Forward */
+  6,        /* Handshake */
+  2,        /* Meet */
+  5,        /* OfferImage */
+  4,        /* ReadImage */
+  7,        /* ReportInstances */
+  9,        /* RunNexusTask */
   0,        /* SendMessage */
-  2         /* StreamMessages */
+  3         /* StreamMessages */
 };
 const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
 {
@@ -12674,7 +13286,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  9,
+  10,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -12694,13 +13306,21 @@ void raftoral__raft_service__discover(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__meet(ProtobufCService *service,
+                                  const Raftoral__MeetRequest *input,
+                                  Raftoral__MeetResponse_Closure closure,
+                                  void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__stream_messages(ProtobufCService *service,
                                              const Raftoral__RaftMessage *input,
                                              Raftoral__MessageResponse_Closure closure,
                                              void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__read_image(ProtobufCService *service,
                                         const Raftoral__ReadImageRequest *input,
@@ -12708,7 +13328,7 @@ void raftoral__raft_service__read_image(ProtobufCService *service,
                                         void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__offer_image(ProtobufCService *service,
                                          const Raftoral__OfferImageRequest *input,
@@ -12716,7 +13336,7 @@ void raftoral__raft_service__offer_image(ProtobufCService *service,
                                          void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__handshake(ProtobufCService *service,
                                        const Raftoral__HandshakeRequest *input,
@@ -12724,7 +13344,7 @@ void raftoral__raft_service__handshake(ProtobufCService *service,
                                        void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__report_instances(ProtobufCService *service,
                                               const Raftoral__InstanceReport *input,
@@ -12732,7 +13352,7 @@ void raftoral__raft_service__report_instances(ProtobufCService *service,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__forward(ProtobufCService *service,
                                      const Raftoral__ForwardedCall *input,
@@ -12740,7 +13360,7 @@ void raftoral__raft_service__forward(ProtobufCService *service,
                                      void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
@@ -12748,7 +13368,7 @@ void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

@@ -341,7 +341,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_command__descriptor 
   (ProtobufCMessageInit) raftoral__state__directory_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_add__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_add__field_descriptors[6] =
 {
   {
     "address",
@@ -403,10 +403,23 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_add__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_non_voter",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAdd, is_non_voter),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_add__field_indices_by_name[] = {
   3,   /* field[3] = above_node_id */
   0,   /* field[0] = address */
+  5,   /* field[5] = is_non_voter */
   1,   /* field[1] = node_id */
   4,   /* field[4] = protocol_level */
   2,   /* field[2] = request_id */
@@ -414,7 +427,7 @@ static const unsigned raftoral__state__directory_add__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__state__directory_add__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_add__descriptor =
 {
@@ -424,7 +437,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_add__descriptor =
   "Raftoral__State__DirectoryAdd",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryAdd),
-  5,
+  6,
   raftoral__state__directory_add__field_descriptors,
   raftoral__state__directory_add__field_indices_by_name,
   1,  raftoral__state__directory_add__number_ranges,
@@ -469,7 +482,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_remove__descriptor =
   (ProtobufCMessageInit) raftoral__state__directory_remove__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_set_address__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_set_address__field_descriptors[5] =
 {
   {
     "node_id",
@@ -507,16 +520,42 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_set_address__fi
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_non_voter",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectorySetAddress, is_non_voter),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "successor_node_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectorySetAddress, successor_node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_set_address__field_indices_by_name[] = {
   1,   /* field[1] = address */
+  3,   /* field[3] = is_non_voter */
   0,   /* field[0] = node_id */
   2,   /* field[2] = protocol_level */
+  4,   /* field[4] = successor_node_id */
 };
 static const ProtobufCIntRange raftoral__state__directory_set_address__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_set_address__descriptor =
 {
@@ -526,14 +565,14 @@ const ProtobufCMessageDescriptor raftoral__state__directory_set_address__descrip
   "Raftoral__State__DirectorySetAddress",
   "raftoral.state",
   sizeof(Raftoral__State__DirectorySetAddress),
-  3,
+  5,
   raftoral__state__directory_set_address__field_descriptors,
   raftoral__state__directory_set_address__field_indices_by_name,
   1,  raftoral__state__directory_set_address__number_ranges,
   (ProtobufCMessageInit) raftoral__state__directory_set_address__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_member__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_member__field_descriptors[6] =
 {
   {
     "node_id",
@@ -583,17 +622,43 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_member__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_non_voter",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryMember, is_non_voter),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "successor_node_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryMember, successor_node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_member__field_indices_by_name[] = {
   1,   /* field[1] = address */
+  4,   /* field[4] = is_non_voter */
   0,   /* field[0] = node_id */
   3,   /* field[3] = protocol_level */
   2,   /* field[2] = request_id */
+  5,   /* field[5] = successor_node_id */
 };
 static const ProtobufCIntRange raftoral__state__directory_member__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_member__descriptor =
 {
@@ -603,14 +668,14 @@ const ProtobufCMessageDescriptor raftoral__state__directory_member__descriptor =
   "Raftoral__State__DirectoryMember",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryMember),
-  4,
+  6,
   raftoral__state__directory_member__field_descriptors,
   raftoral__state__directory_member__field_indices_by_name,
   1,  raftoral__state__directory_member__number_ranges,
   (ProtobufCMessageInit) raftoral__state__directory_member__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_descriptors[7] =
 {
   {
     "cluster_id",
@@ -684,6 +749,18 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "roster",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryState, roster),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_state__field_indices_by_name[] = {
   0,   /* field[0] = cluster_id */
@@ -692,11 +769,12 @@ static const unsigned raftoral__state__directory_state__field_indices_by_name[] 
   2,   /* field[2] = members */
   5,   /* field[5] = protocol_level */
   4,   /* field[4] = removed_node_ids */
+  6,   /* field[6] = roster */
 };
 static const ProtobufCIntRange raftoral__state__directory_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_state__descriptor =
 {
@@ -706,7 +784,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_state__descriptor =
   "Raftoral__State__DirectoryState",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryState),
-  6,
+  7,
   raftoral__state__directory_state__field_descriptors,
   raftoral__state__directory_state__field_indices_by_name,
   1,  raftoral__state__directory_state__number_ranges,

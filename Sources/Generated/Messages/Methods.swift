@@ -7,6 +7,7 @@ extension Method {
     package static let all: [Method] = [
         Method("/raftoral.RaftService/SendMessage", role: .peer),
         Method("/raftoral.RaftService/Discover", role: .peerOrReader),
+        Method("/raftoral.RaftService/Meet", role: .peer),
         Method("/raftoral.RaftService/StreamMessages", role: .peer, size: .peer),
         Method("/raftoral.RaftService/ReadImage", role: .peer),
         Method("/raftoral.RaftService/OfferImage", role: .peer),

@@ -618,8 +618,12 @@ public struct NodeReport: WireMessage {
     public var version: String
     /// None: it does not answer, or runs release 0.2.0.
     public var facts: NodeFacts?
+    /// It runs with --non-voter.
+    public var isNonVoter: Bool
+    /// The node that has joined at its address and replaces it; 0: none.
+    public var successorNodeID: NodeID
 
-    public init(nodeID: NodeID = 0, address: String = "", answers: Bool = false, isVoter: Bool = false, isLeader: Bool = false, lagEntryCount: UInt64 = 0, diskProblem: String = "", version: String = "", facts: NodeFacts? = nil) {
+    public init(nodeID: NodeID = 0, address: String = "", answers: Bool = false, isVoter: Bool = false, isLeader: Bool = false, lagEntryCount: UInt64 = 0, diskProblem: String = "", version: String = "", facts: NodeFacts? = nil, isNonVoter: Bool = false, successorNodeID: NodeID = 0) {
         self.nodeID = nodeID
         self.address = address
         self.answers = answers
@@ -629,6 +633,8 @@ public struct NodeReport: WireMessage {
         self.diskProblem = diskProblem
         self.version = version
         self.facts = facts
+        self.isNonVoter = isNonVoter
+        self.successorNodeID = successorNodeID
     }
 }
 
@@ -655,10 +661,14 @@ extension NodeReport: ProtobufMessage {
             lagEntryCount: raw.pointee.lag_entry_count,
             diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.NodeReport.disk_problem"),
             version: try FieldReader.text(raw.pointee.version, "raftoral.NodeReport.version"),
-            facts: try FieldReader.message(raw.pointee.facts))
+            facts: try FieldReader.message(raw.pointee.facts),
+            isNonVoter: raw.pointee.is_non_voter != 0,
+            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.NodeReport.successor_node_id"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.successorNodeID.rawValue != 0 { writer.varint(21, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
+        if self.isNonVoter { writer.varint(20, self.isNonVoter ? 1 : 0) }
         if let value = self.facts { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
         if !self.version.isEmpty { writer.text(8, self.version) }
         if !self.diskProblem.isEmpty { writer.text(7, self.diskProblem) }

@@ -794,6 +794,224 @@ extension ProposalID: ProtobufMapped {
     }
 }
 
+/// Both fields are empty unless the caller's data directory holds a node.
+public struct MeetRequest: WireMessage {
+    public var clusterID: String
+    public var nodeID: NodeID
+
+    public init(clusterID: String = "", nodeID: NodeID = 0) {
+        self.clusterID = clusterID
+        self.nodeID = nodeID
+    }
+}
+
+extension MeetRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__MeetRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__meet_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.MeetRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__meet_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.MeetRequest.cluster_id"),
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.MeetRequest.node_id"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
+    }
+}
+
+/// One empty data directory, and the process that runs on it.
+public struct Founder: WireMessage {
+    /// The join token, which is lost with the directory.
+    public var token: String
+    public var address: String
+    public var protocolLevel: UInt32
+    public var startedMilliseconds: Int64
+
+    public init(token: String = "", address: String = "", protocolLevel: UInt32 = 0, startedMilliseconds: Int64 = 0) {
+        self.token = token
+        self.address = address
+        self.protocolLevel = protocolLevel
+        self.startedMilliseconds = startedMilliseconds
+    }
+}
+
+extension Founder: ProtobufMessage {
+    public typealias Raw = Raftoral__Founder
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__founder__init(raw) }
+    public static var protobufName: StaticString { "raftoral.Founder" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__founder__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            token: try FieldReader.text(raw.pointee.token, "raftoral.Founder.token"),
+            address: try FieldReader.text(raw.pointee.address, "raftoral.Founder.address"),
+            protocolLevel: raw.pointee.protocol_level,
+            startedMilliseconds: raw.pointee.started_milliseconds)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.startedMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
+        if self.protocolLevel != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        if !self.address.isEmpty { writer.text(2, self.address) }
+        if !self.token.isEmpty { writer.text(1, self.token) }
+    }
+}
+
+/// The first members of a cluster, in the order of their addresses. The cluster's id and first state follow from it.
+public struct Roster: WireMessage {
+    public var founders: [Founder]
+
+    public init(founders: [Founder] = []) {
+        self.founders = founders
+    }
+}
+
+extension Roster: ProtobufMessage {
+    public typealias Raw = Raftoral__Roster
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__roster__init(raw) }
+    public static var protobufName: StaticString { "raftoral.Roster" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__roster__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            founders: try FieldReader.list(raw.pointee.n_founders, raw.pointee.founders) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.Roster.founders") })
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        for element in self.founders.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+/// What a peer is, for a node that looks for its cluster.
+public struct MeetResponse: WireMessage {
+    /// A member gives only its token.
+    public var node: Founder
+    /// What an empty node has promised, or what a member's cluster was founded with.
+    public var roster: Roster
+    /// None: the node is empty.
+    public var member: DiscoveryResponse?
+    /// An empty node's --bootstrap-expect.
+    public var founderCount: UInt32
+    public var isNonVoter: Bool
+    /// The caller was removed, and every group works without it.
+    public var isCallerReleased: Bool
+
+    public init(node: Founder, roster: Roster, member: DiscoveryResponse? = nil, founderCount: UInt32 = 0, isNonVoter: Bool = false, isCallerReleased: Bool = false) {
+        self.node = node
+        self.roster = roster
+        self.member = member
+        self.founderCount = founderCount
+        self.isNonVoter = isNonVoter
+        self.isCallerReleased = isCallerReleased
+    }
+}
+
+extension MeetResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__MeetResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__meet_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.MeetResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__meet_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            node: try FieldReader.messageOrBlank(raw.pointee.node),
+            roster: try FieldReader.messageOrBlank(raw.pointee.roster),
+            member: try FieldReader.message(raw.pointee.member),
+            founderCount: raw.pointee.founder_count,
+            isNonVoter: raw.pointee.is_non_voter != 0,
+            isCallerReleased: raw.pointee.is_caller_released != 0)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.isCallerReleased { writer.varint(6, self.isCallerReleased ? 1 : 0) }
+        if self.isNonVoter { writer.varint(5, self.isNonVoter ? 1 : 0) }
+        if self.founderCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.founderCount)) }
+        if let value = self.member { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        do { let mark = writer.count; self.roster.write(to: &writer); writer.header(2, since: mark) }
+        do { let mark = writer.count; self.node.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// The file `founding` of a data directory.
+public struct FoundingRecord: WireMessage {
+    /// The newest promise.
+    public var roster: Roster
+    /// The founders that were in every promised roster.
+    public var commonTokens: [String]
+    /// Of the largest promised roster.
+    public var founderCountMax: UInt32
+    /// Which member of another cluster has called this node as one of its own.
+    public var claim: String
+
+    public init(roster: Roster, commonTokens: [String] = [], founderCountMax: UInt32 = 0, claim: String = "") {
+        self.roster = roster
+        self.commonTokens = commonTokens
+        self.founderCountMax = founderCountMax
+        self.claim = claim
+    }
+}
+
+extension FoundingRecord: ProtobufMessage {
+    public typealias Raw = Raftoral__FoundingRecord
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__founding_record__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FoundingRecord" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__founding_record__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            roster: try FieldReader.messageOrBlank(raw.pointee.roster),
+            commonTokens: try FieldReader.list(raw.pointee.n_common_tokens, raw.pointee.common_tokens) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.FoundingRecord.common_tokens") },
+            founderCountMax: raw.pointee.founder_count_max,
+            claim: try FieldReader.text(raw.pointee.claim, "raftoral.FoundingRecord.claim"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.claim.isEmpty { writer.text(4, self.claim) }
+        if self.founderCountMax != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.founderCountMax)) }
+        for element in self.commonTokens.reversed() { writer.text(2, element) }
+        do { let mark = writer.count; self.roster.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
 /// Asks a node who it is.
 public struct DiscoveryRequest: WireMessage {
     public init() {
@@ -3757,13 +3975,16 @@ public struct JoinRequest: WireMessage {
     public var highestKnownNodeID: NodeID
     /// The joiner's; 0 stands for 1.
     public var protocolLevel: UInt32
+    /// Needs protocol level 8.
+    public var isNonVoter: Bool
 
-    public init(address: String = "", nodeID: NodeID = 0, requestID: String = "", highestKnownNodeID: NodeID = 0, protocolLevel: UInt32 = 0) {
+    public init(address: String = "", nodeID: NodeID = 0, requestID: String = "", highestKnownNodeID: NodeID = 0, protocolLevel: UInt32 = 0, isNonVoter: Bool = false) {
         self.address = address
         self.nodeID = nodeID
         self.requestID = requestID
         self.highestKnownNodeID = highestKnownNodeID
         self.protocolLevel = protocolLevel
+        self.isNonVoter = isNonVoter
     }
 }
 
@@ -3786,10 +4007,12 @@ extension JoinRequest: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.JoinRequest.node_id"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.JoinRequest.request_id"),
             highestKnownNodeID: try FieldReader.identifier(raw.pointee.highest_known_node_id, "raftoral.JoinRequest.highest_known_node_id"),
-            protocolLevel: raw.pointee.protocol_level)
+            protocolLevel: raw.pointee.protocol_level,
+            isNonVoter: raw.pointee.is_non_voter != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.isNonVoter { writer.varint(6, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if self.highestKnownNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.highestKnownNodeID.rawValue)) }
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
@@ -3806,12 +4029,18 @@ public struct ClusterMember: WireMessage {
     public var protocolLevel: UInt32
     /// What is wrong with its disk, as far as the answering node knows; empty: nothing.
     public var diskProblem: String
+    /// It runs with --non-voter.
+    public var isNonVoter: Bool
+    /// The node that has joined at its address and replaces it; 0: none.
+    public var successorNodeID: NodeID
 
-    public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0, diskProblem: String = "") {
+    public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0, diskProblem: String = "", isNonVoter: Bool = false, successorNodeID: NodeID = 0) {
         self.nodeID = nodeID
         self.address = address
         self.protocolLevel = protocolLevel
         self.diskProblem = diskProblem
+        self.isNonVoter = isNonVoter
+        self.successorNodeID = successorNodeID
     }
 }
 
@@ -3833,10 +4062,14 @@ extension ClusterMember: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.ClusterMember.node_id"),
             address: try FieldReader.text(raw.pointee.address, "raftoral.ClusterMember.address"),
             protocolLevel: raw.pointee.protocol_level,
-            diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.ClusterMember.disk_problem"))
+            diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.ClusterMember.disk_problem"),
+            isNonVoter: raw.pointee.is_non_voter != 0,
+            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.ClusterMember.successor_node_id"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.successorNodeID.rawValue != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
+        if self.isNonVoter { writer.varint(13, self.isNonVoter ? 1 : 0) }
         if !self.diskProblem.isEmpty { writer.text(12, self.diskProblem) }
         if self.protocolLevel != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if !self.address.isEmpty { writer.text(2, self.address) }
@@ -4508,6 +4741,7 @@ extension EndBackupResponse: ProtobufMessage {
 public enum RaftServicePath {
     public static let sendMessage = "/raftoral.RaftService/SendMessage"
     public static let discover = "/raftoral.RaftService/Discover"
+    public static let meet = "/raftoral.RaftService/Meet"
     public static let streamMessages = "/raftoral.RaftService/StreamMessages"
     public static let readImage = "/raftoral.RaftService/ReadImage"
     public static let offerImage = "/raftoral.RaftService/OfferImage"
@@ -4525,6 +4759,11 @@ extension RaftEnvelope: MethodRequest {
 extension DiscoveryRequest: MethodRequest {
     package typealias Answer = DiscoveryResponse
     package static var methodPath: String { RaftServicePath.discover }
+}
+
+extension MeetRequest: MethodRequest {
+    package typealias Answer = MeetResponse
+    package static var methodPath: String { RaftServicePath.meet }
 }
 
 extension ReadImageRequest: MethodRequest {

@@ -56,13 +56,15 @@ extension MembershipCommand {
         public var aboveNodeID: NodeID
         /// Up to which level the joiner knows the protocol; 0 stands for 1.
         public var protocolLevel: UInt32
+        public var isNonVoter: Bool
 
-        public init(address: String = "", nodeID: NodeID = 0, requestID: String = "", aboveNodeID: NodeID = 0, protocolLevel: UInt32 = 0) {
+        public init(address: String = "", nodeID: NodeID = 0, requestID: String = "", aboveNodeID: NodeID = 0, protocolLevel: UInt32 = 0, isNonVoter: Bool = false) {
             self.address = address
             self.nodeID = nodeID
             self.requestID = requestID
             self.aboveNodeID = aboveNodeID
             self.protocolLevel = protocolLevel
+            self.isNonVoter = isNonVoter
         }
     }
 }
@@ -77,10 +79,12 @@ extension MembershipCommand.Add: ProtobufMapped {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectoryAdd.node_id"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.DirectoryAdd.request_id"),
             aboveNodeID: try FieldReader.identifier(raw.pointee.above_node_id, "raftoral.state.DirectoryAdd.above_node_id"),
-            protocolLevel: raw.pointee.protocol_level)
+            protocolLevel: raw.pointee.protocol_level,
+            isNonVoter: raw.pointee.is_non_voter != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.isNonVoter { writer.varint(6, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if self.aboveNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.aboveNodeID.rawValue)) }
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
@@ -120,11 +124,16 @@ extension MembershipCommand {
         public var address: String
         /// Up to which level it knows the protocol; 0 leaves what is known.
         public var protocolLevel: UInt32
+        public var isNonVoter: Bool
+        /// The member has seen this successor of its own, so it runs and needs none.
+        public var successorNodeID: NodeID
 
-        public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0) {
+        public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0, isNonVoter: Bool = false, successorNodeID: NodeID = 0) {
             self.nodeID = nodeID
             self.address = address
             self.protocolLevel = protocolLevel
+            self.isNonVoter = isNonVoter
+            self.successorNodeID = successorNodeID
         }
     }
 }
@@ -137,10 +146,14 @@ extension MembershipCommand.SetAddress: ProtobufMapped {
         self.init(
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectorySetAddress.node_id"),
             address: try FieldReader.text(raw.pointee.address, "raftoral.state.DirectorySetAddress.address"),
-            protocolLevel: raw.pointee.protocol_level)
+            protocolLevel: raw.pointee.protocol_level,
+            isNonVoter: raw.pointee.is_non_voter != 0,
+            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.state.DirectorySetAddress.successor_node_id"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.successorNodeID.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
+        if self.isNonVoter { writer.varint(4, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if !self.address.isEmpty { writer.text(2, self.address) }
         if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
@@ -154,12 +167,17 @@ public struct MembershipRecord: WireMessage {
     public var requestID: String
     /// 0: the member has not come yet.
     public var protocolLevel: UInt32
+    public var isNonVoter: Bool
+    /// The node that has joined at this member's address; 0: none.
+    public var successorNodeID: NodeID
 
-    public init(nodeID: NodeID = 0, address: String = "", requestID: String = "", protocolLevel: UInt32 = 0) {
+    public init(nodeID: NodeID = 0, address: String = "", requestID: String = "", protocolLevel: UInt32 = 0, isNonVoter: Bool = false, successorNodeID: NodeID = 0) {
         self.nodeID = nodeID
         self.address = address
         self.requestID = requestID
         self.protocolLevel = protocolLevel
+        self.isNonVoter = isNonVoter
+        self.successorNodeID = successorNodeID
     }
 }
 
@@ -181,10 +199,14 @@ extension MembershipRecord: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectoryMember.node_id"),
             address: try FieldReader.text(raw.pointee.address, "raftoral.state.DirectoryMember.address"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.DirectoryMember.request_id"),
-            protocolLevel: raw.pointee.protocol_level)
+            protocolLevel: raw.pointee.protocol_level,
+            isNonVoter: raw.pointee.is_non_voter != 0,
+            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.state.DirectoryMember.successor_node_id"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.successorNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
+        if self.isNonVoter { writer.varint(5, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
         if !self.address.isEmpty { writer.text(2, self.address) }
@@ -203,14 +225,17 @@ public struct MembershipState: WireMessage {
     public var removedNodeIDs: [NodeID]
     /// What every member knows; never falls.
     public var protocolLevel: UInt32
+    /// An encoded raftoral.Roster; empty unless --bootstrap-expect has founded the cluster.
+    public var roster: [UInt8]
 
-    public init(clusterID: String = "", highestNodeID: NodeID = 0, members: [MembershipRecord] = [], groupIDs: [GroupID] = [], removedNodeIDs: [NodeID] = [], protocolLevel: UInt32 = 0) {
+    public init(clusterID: String = "", highestNodeID: NodeID = 0, members: [MembershipRecord] = [], groupIDs: [GroupID] = [], removedNodeIDs: [NodeID] = [], protocolLevel: UInt32 = 0, roster: [UInt8] = []) {
         self.clusterID = clusterID
         self.highestNodeID = highestNodeID
         self.members = members
         self.groupIDs = groupIDs
         self.removedNodeIDs = removedNodeIDs
         self.protocolLevel = protocolLevel
+        self.roster = roster
     }
 }
 
@@ -234,10 +259,12 @@ extension MembershipState: ProtobufMessage {
             members: try FieldReader.list(raw.pointee.n_members, raw.pointee.members) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryState.members") },
             groupIDs: try FieldReader.list(raw.pointee.n_group_ids, raw.pointee.group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.state.DirectoryState.group_ids") },
             removedNodeIDs: try FieldReader.list(raw.pointee.n_removed_node_ids, raw.pointee.removed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.state.DirectoryState.removed_node_ids") },
-            protocolLevel: raw.pointee.protocol_level)
+            protocolLevel: raw.pointee.protocol_level,
+            roster: FieldReader.bytes(raw.pointee.roster))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.roster.isEmpty { writer.bytes(7, self.roster) }
         if self.protocolLevel != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if !self.removedNodeIDs.isEmpty { let mark = writer.count; for element in self.removedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(5, since: mark) }
         if !self.groupIDs.isEmpty { let mark = writer.count; for element in self.groupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }

@@ -411,10 +411,18 @@ struct  Raftoral__NodeReport
    * none: it does not answer, or runs release 0.2.0
    */
   Raftoral__NodeFacts *facts;
+  /*
+   * it runs with --non-voter
+   */
+  protobuf_c_boolean is_non_voter;
+  /*
+   * the node that has joined at its address and replaces it; 0: none
+   */
+  uint64_t successor_node_id;
 };
 #define RAFTORAL__NODE_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__node_report__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, 0 }
 
 
 /*

@@ -32,6 +32,11 @@ typedef struct Raftoral__RaftMessage Raftoral__RaftMessage;
 typedef struct Raftoral__ArchiveProgress Raftoral__ArchiveProgress;
 typedef struct Raftoral__MessageResponse Raftoral__MessageResponse;
 typedef struct Raftoral__CommandOrigin Raftoral__CommandOrigin;
+typedef struct Raftoral__MeetRequest Raftoral__MeetRequest;
+typedef struct Raftoral__Founder Raftoral__Founder;
+typedef struct Raftoral__Roster Raftoral__Roster;
+typedef struct Raftoral__MeetResponse Raftoral__MeetResponse;
+typedef struct Raftoral__FoundingRecord Raftoral__FoundingRecord;
 typedef struct Raftoral__DiscoveryRequest Raftoral__DiscoveryRequest;
 typedef struct Raftoral__DiscoveryResponse Raftoral__DiscoveryResponse;
 typedef struct Raftoral__WorkflowCommand Raftoral__WorkflowCommand;
@@ -550,6 +555,115 @@ struct  Raftoral__CommandOrigin
 #define RAFTORAL__COMMAND_ORIGIN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__command_origin__descriptor) \
     , 0, 0, 0 }
+
+
+/*
+ * Both fields are empty unless the caller's data directory holds a node.
+ */
+struct  Raftoral__MeetRequest
+{
+  ProtobufCMessage base;
+  char *cluster_id;
+  uint64_t node_id;
+};
+#define RAFTORAL__MEET_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__meet_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * One empty data directory, and the process that runs on it.
+ */
+struct  Raftoral__Founder
+{
+  ProtobufCMessage base;
+  /*
+   * the join token, which is lost with the directory
+   */
+  char *token;
+  char *address;
+  uint32_t protocol_level;
+  int64_t started_milliseconds;
+};
+#define RAFTORAL__FOUNDER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__founder__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * The first members of a cluster, in the order of their addresses. The cluster's id and first state follow from it.
+ */
+struct  Raftoral__Roster
+{
+  ProtobufCMessage base;
+  size_t n_founders;
+  Raftoral__Founder **founders;
+};
+#define RAFTORAL__ROSTER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__roster__descriptor) \
+    , 0,NULL }
+
+
+/*
+ * What a peer is, for a node that looks for its cluster.
+ */
+struct  Raftoral__MeetResponse
+{
+  ProtobufCMessage base;
+  /*
+   * a member gives only its token
+   */
+  Raftoral__Founder *node;
+  /*
+   * what an empty node has promised, or what a member's cluster was founded with
+   */
+  Raftoral__Roster *roster;
+  /*
+   * none: the node is empty
+   */
+  Raftoral__DiscoveryResponse *member;
+  /*
+   * an empty node's --bootstrap-expect
+   */
+  uint32_t founder_count;
+  protobuf_c_boolean is_non_voter;
+  /*
+   * the caller was removed, and every group works without it
+   */
+  protobuf_c_boolean is_caller_released;
+};
+#define RAFTORAL__MEET_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__meet_response__descriptor) \
+    , NULL, NULL, NULL, 0, 0, 0 }
+
+
+/*
+ * The file `founding` of a data directory.
+ */
+struct  Raftoral__FoundingRecord
+{
+  ProtobufCMessage base;
+  /*
+   * the newest promise
+   */
+  Raftoral__Roster *roster;
+  /*
+   * the founders that were in every promised roster
+   */
+  size_t n_common_tokens;
+  char **common_tokens;
+  /*
+   * of the largest promised roster
+   */
+  uint32_t founder_count_max;
+  /*
+   * which member of another cluster has called this node as one of its own
+   */
+  char *claim;
+};
+#define RAFTORAL__FOUNDING_RECORD__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__founding_record__descriptor) \
+    , NULL, 0,NULL, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -2070,10 +2184,14 @@ struct  Raftoral__JoinRequest
    * the joiner's; 0 stands for 1
    */
   uint32_t protocol_level;
+  /*
+   * needs protocol level 8
+   */
+  protobuf_c_boolean is_non_voter;
 };
 #define RAFTORAL__JOIN_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__join_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -2092,10 +2210,18 @@ struct  Raftoral__ClusterMember
    * what is wrong with its disk, as far as the answering node knows; empty: nothing
    */
   char *disk_problem;
+  /*
+   * it runs with --non-voter
+   */
+  protobuf_c_boolean is_non_voter;
+  /*
+   * the node that has joined at its address and replaces it; 0: none
+   */
+  uint64_t successor_node_id;
 };
 #define RAFTORAL__CLUSTER_MEMBER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__cluster_member__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 /*
@@ -2715,6 +2841,101 @@ Raftoral__CommandOrigin *
                       const uint8_t       *data);
 void   raftoral__command_origin__free_unpacked
                      (Raftoral__CommandOrigin *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__MeetRequest methods */
+void   raftoral__meet_request__init
+                     (Raftoral__MeetRequest         *message);
+size_t raftoral__meet_request__get_packed_size
+                     (const Raftoral__MeetRequest   *message);
+size_t raftoral__meet_request__pack
+                     (const Raftoral__MeetRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__meet_request__pack_to_buffer
+                     (const Raftoral__MeetRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__MeetRequest *
+       raftoral__meet_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__meet_request__free_unpacked
+                     (Raftoral__MeetRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Founder methods */
+void   raftoral__founder__init
+                     (Raftoral__Founder         *message);
+size_t raftoral__founder__get_packed_size
+                     (const Raftoral__Founder   *message);
+size_t raftoral__founder__pack
+                     (const Raftoral__Founder   *message,
+                      uint8_t             *out);
+size_t raftoral__founder__pack_to_buffer
+                     (const Raftoral__Founder   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Founder *
+       raftoral__founder__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__founder__free_unpacked
+                     (Raftoral__Founder *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Roster methods */
+void   raftoral__roster__init
+                     (Raftoral__Roster         *message);
+size_t raftoral__roster__get_packed_size
+                     (const Raftoral__Roster   *message);
+size_t raftoral__roster__pack
+                     (const Raftoral__Roster   *message,
+                      uint8_t             *out);
+size_t raftoral__roster__pack_to_buffer
+                     (const Raftoral__Roster   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Roster *
+       raftoral__roster__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__roster__free_unpacked
+                     (Raftoral__Roster *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__MeetResponse methods */
+void   raftoral__meet_response__init
+                     (Raftoral__MeetResponse         *message);
+size_t raftoral__meet_response__get_packed_size
+                     (const Raftoral__MeetResponse   *message);
+size_t raftoral__meet_response__pack
+                     (const Raftoral__MeetResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__meet_response__pack_to_buffer
+                     (const Raftoral__MeetResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__MeetResponse *
+       raftoral__meet_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__meet_response__free_unpacked
+                     (Raftoral__MeetResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FoundingRecord methods */
+void   raftoral__founding_record__init
+                     (Raftoral__FoundingRecord         *message);
+size_t raftoral__founding_record__get_packed_size
+                     (const Raftoral__FoundingRecord   *message);
+size_t raftoral__founding_record__pack
+                     (const Raftoral__FoundingRecord   *message,
+                      uint8_t             *out);
+size_t raftoral__founding_record__pack_to_buffer
+                     (const Raftoral__FoundingRecord   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FoundingRecord *
+       raftoral__founding_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__founding_record__free_unpacked
+                     (Raftoral__FoundingRecord *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__DiscoveryRequest methods */
 void   raftoral__discovery_request__init
@@ -4396,6 +4617,21 @@ typedef void (*Raftoral__MessageResponse_Closure)
 typedef void (*Raftoral__CommandOrigin_Closure)
                  (const Raftoral__CommandOrigin *message,
                   void *closure_data);
+typedef void (*Raftoral__MeetRequest_Closure)
+                 (const Raftoral__MeetRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__Founder_Closure)
+                 (const Raftoral__Founder *message,
+                  void *closure_data);
+typedef void (*Raftoral__Roster_Closure)
+                 (const Raftoral__Roster *message,
+                  void *closure_data);
+typedef void (*Raftoral__MeetResponse_Closure)
+                 (const Raftoral__MeetResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__FoundingRecord_Closure)
+                 (const Raftoral__FoundingRecord *message,
+                  void *closure_data);
 typedef void (*Raftoral__DiscoveryRequest_Closure)
                  (const Raftoral__DiscoveryRequest *message,
                   void *closure_data);
@@ -4678,6 +4914,10 @@ struct Raftoral__RaftService_Service
                    const Raftoral__DiscoveryRequest *input,
                    Raftoral__DiscoveryResponse_Closure closure,
                    void *closure_data);
+  void (*meet)(Raftoral__RaftService_Service *service,
+               const Raftoral__MeetRequest *input,
+               Raftoral__MeetResponse_Closure closure,
+               void *closure_data);
   void (*stream_messages)(Raftoral__RaftService_Service *service,
                           const Raftoral__RaftMessage *input,
                           Raftoral__MessageResponse_Closure closure,
@@ -4716,6 +4956,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
     { RAFTORAL__RAFT_SERVICE__BASE_INIT,\
       function_prefix__ ## send_message,\
       function_prefix__ ## discover,\
+      function_prefix__ ## meet,\
       function_prefix__ ## stream_messages,\
       function_prefix__ ## read_image,\
       function_prefix__ ## offer_image,\
@@ -4731,6 +4972,10 @@ void raftoral__raft_service__discover(ProtobufCService *service,
                                       const Raftoral__DiscoveryRequest *input,
                                       Raftoral__DiscoveryResponse_Closure closure,
                                       void *closure_data);
+void raftoral__raft_service__meet(ProtobufCService *service,
+                                  const Raftoral__MeetRequest *input,
+                                  Raftoral__MeetResponse_Closure closure,
+                                  void *closure_data);
 void raftoral__raft_service__stream_messages(ProtobufCService *service,
                                              const Raftoral__RaftMessage *input,
                                              Raftoral__MessageResponse_Closure closure,
@@ -5084,6 +5329,11 @@ extern const ProtobufCMessageDescriptor raftoral__raft_message__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__message_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__command_origin__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__meet_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__founder__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__roster__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__meet_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__founding_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__discovery_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__discovery_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor;

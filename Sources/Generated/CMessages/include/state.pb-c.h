@@ -74,10 +74,11 @@ struct  Raftoral__State__DirectoryAdd
    * up to which level the joiner knows the protocol; 0 stands for 1
    */
   uint32_t protocol_level;
+  protobuf_c_boolean is_non_voter;
 };
 #define RAFTORAL__STATE__DIRECTORY_ADD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_add__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__State__DirectoryRemove
@@ -102,10 +103,15 @@ struct  Raftoral__State__DirectorySetAddress
    * up to which level it knows the protocol; 0 leaves what is known
    */
   uint32_t protocol_level;
+  protobuf_c_boolean is_non_voter;
+  /*
+   * the member has seen this successor of its own, so it runs and needs none
+   */
+  uint64_t successor_node_id;
 };
 #define RAFTORAL__STATE__DIRECTORY_SET_ADDRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_set_address__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0 }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raftoral__State__DirectoryMember
@@ -121,10 +127,15 @@ struct  Raftoral__State__DirectoryMember
    * 0: the member has not come yet
    */
   uint32_t protocol_level;
+  protobuf_c_boolean is_non_voter;
+  /*
+   * the node that has joined at this member's address; 0: none
+   */
+  uint64_t successor_node_id;
 };
 #define RAFTORAL__STATE__DIRECTORY_MEMBER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_member__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -151,10 +162,14 @@ struct  Raftoral__State__DirectoryState
    * what every member knows; never falls
    */
   uint32_t protocol_level;
+  /*
+   * an encoded raftoral.Roster; empty unless --bootstrap-expect has founded the cluster
+   */
+  ProtobufCBinaryData roster;
 };
 #define RAFTORAL__STATE__DIRECTORY_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__state__directory_state__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0, {0,NULL} }
 
 
 /* Raftoral__State__DirectoryCommand methods */

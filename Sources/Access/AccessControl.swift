@@ -69,7 +69,7 @@ public final class AccessControl: @unchecked Sendable {
         case .operator_: roles = [.operator_]
         case .worker: roles = [.worker]
         case .readerOrWorker: roles = [.reader, .worker]
-        case .admin, .peerOrAdmin: roles = [.admin]
+        case .backup, .admin, .peerOrAdmin: roles = [.admin]
         }
         return rules.policy.flatMap { Self.refusal(of: caller, roles: roles, in: scope, $0) }
     }

@@ -2,7 +2,7 @@
 package struct Method: Sendable {
     /// Who may call. docs/operating/security.md describes the roles.
     package enum Role: Sendable {
-        case anyone, reader, operator_, worker, readerOrWorker, admin
+        case anyone, reader, operator_, worker, readerOrWorker, backup, admin
         /// Nodes of the cluster, and those that join it.
         case peer, peerOrReader, peerOrAdmin
     }

@@ -311,7 +311,7 @@ public final class DataDirectory {
 
 extension Disk {
     /// Writes a file under a temporary name and gives it its own once it is durable.
-    func replaceFile(_ path: String, with parts: [[UInt8]], by temporaryPath: String) throws(DiskError) {
+    package func replaceFile(_ path: String, with parts: [[UInt8]], by temporaryPath: String) throws(DiskError) {
         do { try remove(temporaryPath) } catch  where error.kind == .notFound {}
         let file = try open(temporaryPath, .createNew)
         do {

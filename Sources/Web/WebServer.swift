@@ -127,7 +127,7 @@ package final class WebServer {
 extension Method {
     fileprivate var isChange: Bool {
         switch role {
-        case .operator_, .admin, .peerOrAdmin: true
+        case .operator_, .backup, .admin, .peerOrAdmin: true
         // Such as the completion of an activity.
         case .worker: path.contains("/Respond")
         case .anyone, .reader, .readerOrWorker, .peer, .peerOrReader: false

@@ -32,6 +32,7 @@ extension Method.Role {
         case .operator_: "operator"
         case .worker: "worker"
         case .readerOrWorker: "reader or worker"
+        case .backup: "backup"
         case .admin: "admin"
         case .peer: "peer"
         case .peerOrReader: "peer or reader"

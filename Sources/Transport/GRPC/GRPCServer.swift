@@ -19,6 +19,7 @@ public final class GRPCServer {
 
     /// Asked before the handler of each call; a status refuses it. Nil: every call continues.
     public var authorize: ((Caller) -> GRPCStatus?)?
+    private(set) var undecided: UndecidedCalls?
 
     /// Gets the requests that are not gRPC, over HTTP/1.1 and HTTP/2. It answers or asks for the body before it returns.
     /// Nil: the server speaks gRPC only.
@@ -58,6 +59,12 @@ public final class GRPCServer {
     /// Serves `path` with streams of messages in one direction or both.
     public func streaming(_ path: String, _ handler: @escaping (ServerStream) -> Void) {
         routes.insert(Route(path: path, kind: .streaming(handler)))
+    }
+
+    /// Sets `authorize`. A unary call for which it says `UNAVAILABLE` waits for another answer (`UndecidedCalls`).
+    package func authorizePatiently(by decide: @escaping (Caller) -> GRPCStatus?) {
+        authorize = decide
+        undecided = UndecidedCalls(clock: context.clock, authorize: decide)
     }
 
     /// Gives each path that is served so far its policy.

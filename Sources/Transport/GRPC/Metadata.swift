@@ -16,6 +16,10 @@ public struct Metadata: Sendable, Equatable {
 
     public init() {}
 
+    fileprivate init(_ authorization: Authorization?) {
+        if let authorization { entries = [Entry(name: Authorization.name, value: .text(authorization.text))] }
+    }
+
     /// Pairs that `add` refuses are left out.
     public init(_ pairs: KeyValuePairs<String, String>) {
         for (name, value) in pairs { add(name, value) }
@@ -30,8 +34,7 @@ public struct Metadata: Sendable, Equatable {
     public mutating func add(_ name: String, _ value: String) -> Bool {
         let name = name.lowercased()
         guard Self.isLegal(name: name), !Self.isBinary(name) else { return false }
-        guard value.utf8.allSatisfy({ (0x20...0x7E).contains($0) }) else { return false }
-        guard value.utf8.first != 0x20, value.utf8.last != 0x20 else { return false }
+        guard Self.isLegal(value: value.utf8) else { return false }
         entries.append(Entry(name: name, value: .text(value)))
         return true
     }
@@ -81,6 +84,10 @@ public struct Metadata: Sendable, Equatable {
         "grpc-message",
     ]
 
+    static func isLegal(value: some BidirectionalCollection<UInt8>) -> Bool {
+        value.allSatisfy { $0 >= 0x20 && $0 <= 0x7E } && value.first != 0x20 && value.last != 0x20
+    }
+
     static func isLegal(name: String) -> Bool {
         !name.isEmpty && !reserved.contains(name)
             && name.utf8.allSatisfy { byte in
@@ -97,8 +104,10 @@ public struct Metadata: Sendable, Equatable {
 struct CapturedMetadata {
     /// For each field two lengths of four bytes, the name, the value.
     private var bytes: [UInt8] = []
+    /// The first field of this name, which is not among the bytes.
+    var authorization: Authorization?
 
-    var byteCount: Int { bytes.count }
+    var byteCount: Int { bytes.count + (authorization?.text.utf8.count ?? 0) }
 
     mutating func append(name: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) {
         withUnsafeBytes(of: (UInt32(name.count), UInt32(value.count))) { bytes.append(contentsOf: $0) }
@@ -108,7 +117,7 @@ struct CapturedMetadata {
 
     /// Values that cannot be decoded are left out.
     func decoded() -> Metadata {
-        var metadata = Metadata()
+        var metadata = Metadata(authorization)
         forEach { name, field in
             if name.hasSuffix("-bin") {
                 for part in field.split(separator: UInt8(ascii: ","), omittingEmptySubsequences: false) {

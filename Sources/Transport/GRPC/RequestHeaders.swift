@@ -53,6 +53,11 @@ struct RequestHeaders {
         }
     }
 
+    mutating func add(_ authorization: Authorization) {
+        byteCount += authorization.text.utf8.count + 45
+        metadata.authorization = authorization
+    }
+
     mutating func setPath(_ path: UnsafeRawBufferPointer, _ route: consuming Route?) {
         byteCount += path.count + 37
         let isKnown = route != nil
@@ -68,6 +73,7 @@ struct RequestHeaders {
         head.method = method == .post ? "POST" : method == .get ? "GET" : String(decoding: otherMethod, as: UTF8.self)
         head.target = unknownPath
         head.authority = withUnsafeBytes(of: authority) { String(decoding: $0[..<authorityByteCount], as: UTF8.self) }
+        if let authorization = metadata.authorization { head.fields.append((Authorization.name, authorization.text)) }
         metadata.forEach { head.fields.append(($0, String(decoding: $1, as: UTF8.self))) }
         if case .after(let span) = timeout { head.fields.append(("grpc-timeout", GRPCTimeout.format(span))) }
         return head

@@ -3,6 +3,14 @@ import RaftoralBase
 
 /// How the calls of one path differ from those of others.
 package struct RoutePolicy {
+    /// The role that a caller needs, and where.
+    package struct Need {
+        package var role = Method.Role.admin
+        /// A role for any namespace will do until the request is read.
+        package var isOfNamespace = false
+    }
+
+    package var need = Need()
     /// Nil: `WireLimits.messageByteCountMax`.
     package var requestByteCountMax: Int?
     package var answerByteCountMax: Int?

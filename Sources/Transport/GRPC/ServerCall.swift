@@ -35,7 +35,7 @@ public class ServerCall: HTTP2Stream {
 
     package final var caller: Caller {
         let identity = withConnection { ($0.transport as? TLSConnection)?.identity } ?? nil
-        return Caller(path: path, identity: identity ?? TLSIdentity(), metadata: metadata, remoteAddress: remoteAddress)
+        return Caller(of: route, identity: identity ?? TLSIdentity(), captured: captured, remoteAddress: remoteAddress)
     }
 
     init(_ headers: UnsafePointer<RequestHeaders>, route: Route, connection: ServerConnection) {

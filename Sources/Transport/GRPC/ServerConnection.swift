@@ -10,6 +10,12 @@ final class ServerConnection: HTTP2Connection {
     /// each field of each request would pay for that.
     private let headers: UnsafeMutablePointer<RequestHeaders>
     private let headerListByteCountMax: Int
+    /// Nil if the server authorizes nobody.
+    private var filter: AuthorizationFilter?
+    /// What the filter has taken out of the frame that nghttp2 reads now.
+    private let filtered: UnsafeMutablePointer<Authorization?>
+    /// The last one that nghttp2 has decoded.
+    private var authorization: Authorization?
     private var drain = Drain.none
     /// It has carried a call of a client, as opposed to one of a node or an operator.
     private var isOfClient = false
@@ -25,21 +31,45 @@ final class ServerConnection: HTTP2Connection {
         headerListByteCountMax = server.context.limits.headerListByteCountMax
         headers = .allocate(capacity: 1)
         headers.initialize(to: RequestHeaders())
+        filtered = .allocate(capacity: 1)
+        filtered.initialize(to: nil)
+        filter = server.authorize == nil ? nil : AuthorizationFilter()
         try super.init(.server, transport: transport, context: server.context)
     }
 
     deinit {
         headers.deinitialize(count: 1)
         headers.deallocate()
+        filtered.deinitialize(count: 1)
+        filtered.deallocate()
     }
 
     // MARK: Requests
 
-    override func beginHeaders(_ category: nghttp2_headers_category) { headers.pointee = RequestHeaders() }
+    override func feedSession(_ bytes: UnsafeRawBufferPointer) -> Int {
+        let result = filter?.read(bytes) { part, authorization in
+            filtered.pointee = authorization
+            return super.feedSession(part)
+        }
+        return result ?? super.feedSession(bytes)
+    }
+
+    override func beginHeaders(_ category: nghttp2_headers_category) {
+        headers.pointee = RequestHeaders()
+        if let authorization = filtered.pointee { headers.pointee.add(authorization) }
+    }
+
+    private func share(_ value: UnsafeRawBufferPointer) -> Authorization? {
+        guard headers.pointee.metadata.authorization == nil, value.count <= headerListByteCountMax else { return nil }
+        if authorization?.has(value) != true { authorization = Authorization(value, after: authorization) }
+        return authorization
+    }
 
     override func receiveHeader(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         if name == ":path" {
             headers.pointee.setPath(value, server.routes.find(value))
+        } else if name == "authorization", let shared = share(value) {
+            headers.pointee.add(shared)
         } else {
             headers.pointee.add(name, value, byteCountMax: headerListByteCountMax)
         }
@@ -82,7 +112,9 @@ final class ServerConnection: HTTP2Connection {
             let reason = "this port is for clients, and \(route.path) is for nodes: call the node's --address"
             return refuse(streamID, isEnd, GRPCStatus(.unimplemented, reason))
         }
-        if let authorize = server.authorize, let refusal = authorize(caller(of: route)) {
+        let refusal = server.authorize?(caller(of: route))
+        let undecided = refusal?.code == .unavailable && route.isUnary ? server.undecided : nil
+        if let refusal, undecided == nil {
             route.metrics.startedCount += 1
             route.metrics.ended(refusal.code, after: 0, isTimed: false)
             return fail(streamID, isEnd, refusal)
@@ -95,7 +127,7 @@ final class ServerConnection: HTTP2Connection {
             }
         }
         if route.policy.isCallerProbed { isCallerProbed = true }
-        open(route, streamID, isEnd)
+        open(route, streamID, isEnd, undecided)
     }
 
     /// Of the call whose headers have just come, without its request.
@@ -103,15 +135,17 @@ final class ServerConnection: HTTP2Connection {
 
     private func caller(of route: Route) -> Caller {
         Caller(
-            path: route.path, identity: (transport as? TLSConnection)?.identity ?? TLSIdentity(),
-            metadata: headers.pointee.metadata.decoded(), remoteAddress: remoteAddress)
+            of: route, identity: (transport as? TLSConnection)?.identity ?? TLSIdentity(),
+            captured: headers.pointee.metadata, remoteAddress: remoteAddress)
     }
 
-    private func open(_ route: Route, _ streamID: Int32, _ isEnd: Bool) {
+    private func open(_ route: Route, _ streamID: Int32, _ isEnd: Bool, _ undecided: UndecidedCalls?) {
         if case .streaming(let handler) = route.kind {
             begin(ServerStream(headers, route: route, connection: self), streamID, isEnd, handler)
         } else {
-            begin(UnaryCall(headers, route: route, connection: self), streamID, isEnd) { _ in }
+            begin(UnaryCall(headers, route: route, connection: self), streamID, isEnd) {
+                if let undecided { $0.undecided = undecided }
+            }
         }
     }
 

@@ -13,6 +13,8 @@ public final class UnaryCall: ServerCall {
     }
 
     private var request = Request.incomplete
+    /// Set if the caller has not been authorized yet.
+    var undecided: UndecidedCalls?
 
     public func respond(_ bytes: [UInt8]) {
         guard answer == .nothing, admit(messageByteCount: bytes.count), begin() else { return }
@@ -97,6 +99,7 @@ public final class UnaryCall: ServerCall {
         guard case .unary(let handler) = route.kind else { return }
         // A handler may keep the decoded request until it answers.
         _ = withConnection { $0.charge(message.count, to: self) }
+        if let undecided { return undecided.decide(self, Array(message), handler) }
         handler(self, message)
     }
 

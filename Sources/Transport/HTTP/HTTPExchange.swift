@@ -120,6 +120,8 @@ extension GRPCServer {
         }
         exchange.route = route
         route.metrics.startedCount += 1
+        var caller = caller
+        caller.need = route.policy.need
         return authorize?(caller) ?? (route.policy.dismissal == .fails ? dismissal : nil)
     }
 }

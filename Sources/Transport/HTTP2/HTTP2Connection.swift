@@ -145,8 +145,7 @@ class HTTP2Connection: ConnectionHandler {
         guard phase == .handshaking || phase == .open else { return }
         context.counters.receivedByteCount &+= UInt64(bytes.count)
         isInSession = true
-        let result = nghttp2_session_mem_recv(
-            session, bytes.baseAddress?.assumingMemoryBound(to: UInt8.self), bytes.count)
+        let result = feedSession(bytes)
         release()
         isInSession = false
         if hasCompletedFrame {
@@ -157,6 +156,11 @@ class HTTP2Connection: ConnectionHandler {
         if let failure { return abort(failure) }
         if unsentRefusalCount >= context.limits.unsentRefusalCountMax { setReadingPaused(true) }
         flushLater()
+    }
+
+    /// Returns a negative number for an error of nghttp2.
+    func feedSession(_ bytes: UnsafeRawBufferPointer) -> Int {
+        nghttp2_session_mem_recv(session, bytes.baseAddress?.assumingMemoryBound(to: UInt8.self), bytes.count)
     }
 
     private final func recordReceiveError(_ error: nghttp2_error) {

@@ -126,7 +126,8 @@ final class ServerProcess {
     }
 
     private func reportStart() {
-        if !hasStarted { supervisor?.didStart() }
+        supervisor?.didStart()
+        if !hasStarted { supervisor?.reportReady() }
         hasStarted = true
     }
 

@@ -32,10 +32,19 @@ package final class Supervisor {
         }
     }
 
+    /// From now on the loop feeds the watchdog.
     package func didStart() {
         startFeeder?.cancel()
-        socket.send("READY=1")
+        timer?.cancel()
         feed()
+    }
+
+    /// Lets `systemctl start` return.
+    package func reportReady() { socket.send("READY=1") }
+
+    /// Sets the text of `systemctl status`. A line break in it would begin another assignment.
+    package func report(status: String) {
+        socket.send("STATUS=" + String(decoding: status.utf8.map { $0 < 0x20 ? 0x20 : $0 }, as: UTF8.self))
     }
 
     package func willStop() { socket.send("STOPPING=1") }

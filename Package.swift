@@ -24,7 +24,7 @@ let imports: KeyValuePairs = [
         "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule Synchronization",
     "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd DequeModule",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
-    "Web": "Transport ProtoJSON Router Cluster Page Logging Glibc",
+    "Web": "Transport Messages Access ProtoJSON Router Cluster Page Logging Glibc",
     "Model": "Messages",
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
     "Engine": "Protobuf Messages TemporalMessages EngineMessages Model DequeModule HeapModule",

@@ -87,6 +87,10 @@ static const uint8_t file_schedules_js[] = {
 #embed "files/schedules.js"
 };
 
+static const uint8_t file_session_js[] = {
+#embed "files/session.js"
+};
+
 static const uint8_t file_sign_in_js[] = {
 #embed "files/sign-in.js"
 };
@@ -141,6 +145,7 @@ static const raftoral_page_file files[] = {
     {"queues.js", file_queues_js, sizeof file_queues_js},
     {"run.js", file_run_js, sizeof file_run_js},
     {"schedules.js", file_schedules_js, sizeof file_schedules_js},
+    {"session.js", file_session_js, sizeof file_session_js},
     {"sign-in.js", file_sign_in_js, sizeof file_sign_in_js},
     {"steps.js", file_steps_js, sizeof file_steps_js},
     {"timeline.js", file_timeline_js, sizeof file_timeline_js},

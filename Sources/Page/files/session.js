@@ -1,0 +1,1 @@
+// The credentials of the person, which all tabs share.

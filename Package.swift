@@ -19,7 +19,7 @@ let imports: KeyValuePairs = [
     "Access": "Transport Messages CSignatureShims",
     "ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
     "ClusterClient": "Transport Protobuf Messages",
-    "Router": "Transport Protobuf Messages Access",
+    "Router": "Transport Protobuf Messages Access DequeModule",
     "Cluster":
         "Raft Storage Transport Protobuf Messages Access ClusterClient Router CMessages Logging DequeModule Synchronization",
     "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd DequeModule",

@@ -78,7 +78,7 @@ public struct LogLimits: Sendable {
 public struct StateLimits: Sendable {
     /// Pages of one group's state store that are kept in memory for writing. Each reader keeps an eighth of this.
     public var cacheByteCount = 64 << 20
-    /// Lists and counts that run at the same time. Further ones wait.
+    /// Lists and counts that run at the same time. Further ones wait, except one of a namespace that has none running.
     public var scanCountMax = 2
     /// The journal cannot be emptied while a list runs. Beyond this size, new lists wait until it has been.
     public var journalByteCountMax = 64 << 20

@@ -97,7 +97,10 @@ package final class Cancellation: @unchecked Sendable {
     private let lock = Lock()
     private var flag = false
 
-    package init() {}
+    /// A long read waits in the line of this tenant. Nil stands for the node's own work.
+    let tenant: UInt32?
+
+    package init(tenant: UInt32? = nil) { self.tenant = tenant }
 
     package var isSet: Bool { lock.withLock { flag } }
     package func set() { lock.withLock { flag = true } }

@@ -18,7 +18,9 @@ package final class StateStore {
     private let file: StateFile
     private let writes = Lane(countMax: 1)
     private let fetches = Lane(countMax: 1)
-    private let scans: Lane
+    /// This lane gets only the reads to which `scanLine` has given a slot.
+    private let scans = Lane(countMax: .max)
+    private var scanLine: ScanLine<() -> Void>
     private var idleReaders: [Reader] = []
     private var isCheckpointing = false
     /// Images that wait to take the place of the file. No connection may read meanwhile.
@@ -117,7 +119,7 @@ package final class StateStore {
         file = StateFile(
             try Self.makeShrinkable(rows, group: group, disk, limits), group: group, path: path, disk: disk,
             limits: limits)
-        scans = Lane(countMax: max(1, limits.scanCountMax))
+        scanLine = ScanLine(countMax: max(1, limits.scanCountMax))
     }
 
     /// Throws `.damaged` when damage was found in use, as a start does. Blocks.
@@ -273,12 +275,17 @@ package final class StateStore {
                 [self] in
                 idleReaders.append(reader)
                 cancellations.removeAll { $0 === cancellation }
+                if let cancellation { scanLine.end(of: cancellation.tenant) }
             } completion: { [self] result in
                 if lane === scans, !isScanning, !isClosed { onScansEnded() }
                 completion(result)
             }
         }
-        lane.waiting.append((false, start))
+        if let cancellation {
+            scanLine.add(start, of: cancellation.tenant)
+        } else {
+            lane.waiting.append((false, start))
+        }
         startWaiting()
     }
 
@@ -321,7 +328,9 @@ package final class StateStore {
         if !(isRead && writes.waiting.first?.needsFileAlone == true) { start(writes) }
         guard adoptionCount == 0 else { return }
         start(fetches)
-        if isClosed || !isCheckpointing && journalByteCount < file.limits.journalByteCountMax { start(scans) }
+        guard isClosed || !isCheckpointing && journalByteCount < file.limits.journalByteCountMax else { return }
+        while let scan = scanLine.next() { scans.waiting.append((false, scan)) }
+        start(scans)
     }
 
     private func start(_ lane: Lane) {

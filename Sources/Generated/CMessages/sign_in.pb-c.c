@@ -385,7 +385,7 @@ const ProtobufCMessageDescriptor raftoral__get_sign_in_request__descriptor =
   (ProtobufCMessageInit) raftoral__get_sign_in_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_sign_in_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__get_sign_in_response__field_descriptors[6] =
 {
   {
     "issuer",
@@ -447,9 +447,22 @@ static const ProtobufCFieldDescriptor raftoral__get_sign_in_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "cluster",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetSignInResponse, cluster),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_sign_in_response__field_indices_by_name[] = {
   2,   /* field[2] = address */
+  5,   /* field[5] = cluster */
   4,   /* field[4] = is_proxied */
   0,   /* field[0] = issuer */
   1,   /* field[1] = name */
@@ -458,7 +471,7 @@ static const unsigned raftoral__get_sign_in_response__field_indices_by_name[] = 
 static const ProtobufCIntRange raftoral__get_sign_in_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__get_sign_in_response__descriptor =
 {
@@ -468,7 +481,7 @@ const ProtobufCMessageDescriptor raftoral__get_sign_in_response__descriptor =
   "Raftoral__GetSignInResponse",
   "raftoral",
   sizeof(Raftoral__GetSignInResponse),
-  5,
+  6,
   raftoral__get_sign_in_response__field_descriptors,
   raftoral__get_sign_in_response__field_indices_by_name,
   1,  raftoral__get_sign_in_response__number_ranges,

@@ -42,15 +42,18 @@ public struct GetSignInResponse: WireMessage {
     public var address: String
     /// At that address.
     public var usesTls: Bool
-    /// The request has a header that proxies add.
+    /// By --public-address, or by a header that proxies add.
     public var isProxied: Bool
+    /// Tells clusters apart that take turns at one address.
+    public var cluster: String
 
-    public init(issuer: String = "", name: String = "", address: String = "", usesTls: Bool = false, isProxied: Bool = false) {
+    public init(issuer: String = "", name: String = "", address: String = "", usesTls: Bool = false, isProxied: Bool = false, cluster: String = "") {
         self.issuer = issuer
         self.name = name
         self.address = address
         self.usesTls = usesTls
         self.isProxied = isProxied
+        self.cluster = cluster
     }
 }
 
@@ -73,10 +76,12 @@ extension GetSignInResponse: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "raftoral.GetSignInResponse.name"),
             address: try FieldReader.text(raw.pointee.address, "raftoral.GetSignInResponse.address"),
             usesTls: raw.pointee.uses_tls != 0,
-            isProxied: raw.pointee.is_proxied != 0)
+            isProxied: raw.pointee.is_proxied != 0,
+            cluster: try FieldReader.text(raw.pointee.cluster, "raftoral.GetSignInResponse.cluster"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.cluster.isEmpty { writer.text(6, self.cluster) }
         if self.isProxied { writer.varint(5, self.isProxied ? 1 : 0) }
         if self.usesTls { writer.varint(4, self.usesTls ? 1 : 0) }
         if !self.address.isEmpty { writer.text(3, self.address) }

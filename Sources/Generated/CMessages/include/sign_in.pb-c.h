@@ -59,13 +59,17 @@ struct  Raftoral__GetSignInResponse
    */
   protobuf_c_boolean uses_tls;
   /*
-   * the request has a header that proxies add
+   * by --public-address, or by a header that proxies add
    */
   protobuf_c_boolean is_proxied;
+  /*
+   * tells clusters apart that take turns at one address
+   */
+  char *cluster;
 };
 #define RAFTORAL__GET_SIGN_IN_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_sign_in_response__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__BeginSignInRequest

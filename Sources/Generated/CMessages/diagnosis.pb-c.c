@@ -2387,12 +2387,12 @@ static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[10
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "archive_problems",
+    "problems",
     10,
     PROTOBUF_C_LABEL_REPEATED,
     PROTOBUF_C_TYPE_STRING,
-    offsetof(Raftoral__NodeFacts, n_archive_problems),
-    offsetof(Raftoral__NodeFacts, archive_problems),
+    offsetof(Raftoral__NodeFacts, n_problems),
+    offsetof(Raftoral__NodeFacts, problems),
     NULL,
     &protobuf_c_empty_string,
     0,             /* flags */
@@ -2402,13 +2402,13 @@ static const ProtobufCFieldDescriptor raftoral__node_facts__field_descriptors[10
 static const unsigned raftoral__node_facts__field_indices_by_name[] = {
   7,   /* field[7] = archive_location */
   8,   /* field[8] = archive_milliseconds */
-  9,   /* field[9] = archive_problems */
   6,   /* field[6] = backup_milliseconds */
   2,   /* field[2] = cache_bytes */
   3,   /* field[3] = cache_bytes_max */
   5,   /* field[5] = certificate_expiry_milliseconds */
   4,   /* field[4] = disk_free_bytes */
   1,   /* field[1] = memory_bytes */
+  9,   /* field[9] = problems */
   0,   /* field[0] = started_milliseconds */
 };
 static const ProtobufCIntRange raftoral__node_facts__number_ranges[1 + 1] =

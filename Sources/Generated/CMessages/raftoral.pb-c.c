@@ -5808,7 +5808,7 @@ const ProtobufCMessageDescriptor raftoral__raft_message__descriptor =
   (ProtobufCMessageInit) raftoral__raft_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descriptors[6] =
 {
   {
     "location_checksum",
@@ -5858,17 +5858,43 @@ static const ProtobufCFieldDescriptor raftoral__archive_progress__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_cut_off",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ArchiveProgress, is_cut_off),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offers_to_lead",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ArchiveProgress, offers_to_lead),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__archive_progress__field_indices_by_name[] = {
   2,   /* field[2] = age_milliseconds */
   1,   /* field[1] = archived_index */
   3,   /* field[3] = first_index */
+  4,   /* field[4] = is_cut_off */
   0,   /* field[0] = location_checksum */
+  5,   /* field[5] = offers_to_lead */
 };
 static const ProtobufCIntRange raftoral__archive_progress__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor =
 {
@@ -5878,7 +5904,7 @@ const ProtobufCMessageDescriptor raftoral__archive_progress__descriptor =
   "Raftoral__ArchiveProgress",
   "raftoral",
   sizeof(Raftoral__ArchiveProgress),
-  4,
+  6,
   raftoral__archive_progress__field_descriptors,
   raftoral__archive_progress__field_indices_by_name,
   1,  raftoral__archive_progress__number_ranges,

@@ -138,6 +138,8 @@ package enum AllMessages {
         FinishSignInResponse.self,
         SignOutRequest.self,
         SignOutResponse.self,
+        DescribeStandbyRequest.self,
+        DescribeStandbyResponse.self,
         MembershipCommand.self,
         MembershipRecord.self,
         MembershipState.self,

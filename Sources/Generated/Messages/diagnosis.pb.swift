@@ -693,9 +693,10 @@ public struct NodeFacts: WireMessage {
     public var backupMilliseconds: Int64
     public var archiveLocation: String
     public var archiveMilliseconds: Int64
-    public var archiveProblems: [String]
+    /// What needs an operator, such as a file that cannot be reloaded.
+    public var problems: [String]
 
-    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, archiveProblems: [String] = []) {
+    public init(startedMilliseconds: Int64 = 0, memoryBytes: UInt64 = 0, cacheBytes: UInt64 = 0, cacheBytesMax: UInt64 = 0, diskFreeBytes: UInt64 = 0, certificateExpiryMilliseconds: Int64 = 0, backupMilliseconds: Int64 = 0, archiveLocation: String = "", archiveMilliseconds: Int64 = 0, problems: [String] = []) {
         self.startedMilliseconds = startedMilliseconds
         self.memoryBytes = memoryBytes
         self.cacheBytes = cacheBytes
@@ -705,7 +706,7 @@ public struct NodeFacts: WireMessage {
         self.backupMilliseconds = backupMilliseconds
         self.archiveLocation = archiveLocation
         self.archiveMilliseconds = archiveMilliseconds
-        self.archiveProblems = archiveProblems
+        self.problems = problems
     }
 }
 
@@ -733,11 +734,11 @@ extension NodeFacts: ProtobufMessage {
             backupMilliseconds: raw.pointee.backup_milliseconds,
             archiveLocation: try FieldReader.text(raw.pointee.archive_location, "raftoral.NodeFacts.archive_location"),
             archiveMilliseconds: raw.pointee.archive_milliseconds,
-            archiveProblems: try FieldReader.list(raw.pointee.n_archive_problems, raw.pointee.archive_problems) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.archive_problems") })
+            problems: try FieldReader.list(raw.pointee.n_problems, raw.pointee.problems) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.problems") })
     }
 
     public func write(to writer: inout FieldWriter) {
-        for element in self.archiveProblems.reversed() { writer.text(10, element) }
+        for element in self.problems.reversed() { writer.text(10, element) }
         if self.archiveMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.archiveMilliseconds)) }
         if !self.archiveLocation.isEmpty { writer.text(8, self.archiveLocation) }
         if self.backupMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.backupMilliseconds)) }

@@ -702,12 +702,18 @@ public struct ArchiveProgress: WireMessage {
     public var ageMilliseconds: UInt64
     /// The sender has the log from this entry on.
     public var firstIndex: LogIndex
+    /// The sender leads, and its uploads fail: the others are to try the store.
+    public var isCutOff: Bool
+    /// The sender follows such a leader, and can use the store.
+    public var offersToLead: Bool
 
-    public init(locationChecksum: UInt32 = 0, archivedIndex: LogIndex = 0, ageMilliseconds: UInt64 = 0, firstIndex: LogIndex = 0) {
+    public init(locationChecksum: UInt32 = 0, archivedIndex: LogIndex = 0, ageMilliseconds: UInt64 = 0, firstIndex: LogIndex = 0, isCutOff: Bool = false, offersToLead: Bool = false) {
         self.locationChecksum = locationChecksum
         self.archivedIndex = archivedIndex
         self.ageMilliseconds = ageMilliseconds
         self.firstIndex = firstIndex
+        self.isCutOff = isCutOff
+        self.offersToLead = offersToLead
     }
 }
 
@@ -729,10 +735,14 @@ extension ArchiveProgress: ProtobufMessage {
             locationChecksum: raw.pointee.location_checksum,
             archivedIndex: try FieldReader.identifier(raw.pointee.archived_index, "raftoral.ArchiveProgress.archived_index"),
             ageMilliseconds: raw.pointee.age_milliseconds,
-            firstIndex: try FieldReader.identifier(raw.pointee.first_index, "raftoral.ArchiveProgress.first_index"))
+            firstIndex: try FieldReader.identifier(raw.pointee.first_index, "raftoral.ArchiveProgress.first_index"),
+            isCutOff: raw.pointee.is_cut_off != 0,
+            offersToLead: raw.pointee.offers_to_lead != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.offersToLead { writer.varint(6, self.offersToLead ? 1 : 0) }
+        if self.isCutOff { writer.varint(5, self.isCutOff ? 1 : 0) }
         if self.firstIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.firstIndex.rawValue)) }
         if self.ageMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.ageMilliseconds)) }
         if self.archivedIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.archivedIndex.rawValue)) }

@@ -443,8 +443,11 @@ struct  Raftoral__NodeFacts
   int64_t backup_milliseconds;
   char *archive_location;
   int64_t archive_milliseconds;
-  size_t n_archive_problems;
-  char **archive_problems;
+  /*
+   * what needs an operator, such as a file that cannot be reloaded
+   */
+  size_t n_problems;
+  char **problems;
 };
 #define RAFTORAL__NODE_FACTS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__node_facts__descriptor) \

@@ -516,10 +516,18 @@ struct  Raftoral__ArchiveProgress
    * the sender has the log from this entry on
    */
   uint64_t first_index;
+  /*
+   * the sender leads, and its uploads fail: the others are to try the store
+   */
+  protobuf_c_boolean is_cut_off;
+  /*
+   * the sender follows such a leader, and can use the store
+   */
+  protobuf_c_boolean offers_to_lead;
 };
 #define RAFTORAL__ARCHIVE_PROGRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__archive_progress__descriptor) \
-    , 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0 }
 
 
 /*

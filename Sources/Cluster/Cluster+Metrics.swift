@@ -17,6 +17,7 @@ extension Cluster {
         exposition.gauge(
             "raftoral_peer_streams", "Streams of other nodes that are open here.", peers.inboundStreams.count)
         node.metrics.collect(into: &exposition)
+        node.problems.collect(into: &exposition)
         snapshotSender.collect(into: &exposition)
         fence.collect(into: &exposition, heldAnswerCount: router.answers.heldCount)
         for repair in repairs {

@@ -107,7 +107,7 @@ public final class Cluster {
         router = Router(server: server, group: localGroup, environment: node.environment, limits: node.limits)
         localGroup.fence = fence
         router.answers.lease = fence
-        node.archive.problems = { [weak fence] in fence?.problem.map { [$0] } ?? [] }
+        node.problems.add("archive") { [weak fence] in fence?.problem.map { [$0] } ?? [] }
     }
 
     // MARK: - For the wiring

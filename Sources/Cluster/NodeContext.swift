@@ -22,6 +22,7 @@ package final class NodeContext {
     package internal(set) var phase = Phase.running
     package internal(set) var history = NodeHistory()
     package let archive: ArchiveState
+    package let problems = NodeProblems()
     /// The memory of the process; 0 when it is not known.
     package var residentByteCount: () -> UInt64 = { 0 }
     let metrics = NodeMetrics()

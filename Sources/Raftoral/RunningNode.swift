@@ -140,6 +140,7 @@ public final class RunningNode: WorkflowClient {
                     archive?.value.start(in: $0)
                 }
                 node.onStop = onStop
+                security.report(to: node.context.problems)
                 node.context.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 admin?.node = node
                 security.warnIfOpen(configuration.address)

@@ -1,6 +1,7 @@
 import Logging
 import RaftoralAccess
 import RaftoralBase
+import RaftoralCluster
 import RaftoralTelemetry
 import RaftoralTransport
 
@@ -67,6 +68,17 @@ public final class Security {
         logger.warning(
             "no TLS: whoever reaches this address or its network can \(who); see --tls-cert",
             metadata: ["address": "\(address)"])
+    }
+
+    /// Makes a failed reload a problem of the node, because a revoked token works until the files are fixed.
+    package func report(to problems: NodeProblems) {
+        problems.add("reload") { [weak self] in
+            guard let reason = self?.lastFailure else { return [] }
+            return [
+                "its changed security files cannot be used, so the earlier ones stay in force: \(reason). "
+                    + "Fix the files; 'raftoral config check' lists all mistakes"
+            ]
+        }
     }
 
     // MARK: - Changes

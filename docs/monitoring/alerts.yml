@@ -72,6 +72,13 @@ groups:
         annotations:
           summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} were terminated at a limit"
           runbook: docs/operating/monitoring.md#raftoralterminated
+      - alert: RaftoralNodeProblem
+        expr: raftoral_node_problems{kind!="archive"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a problem of the kind {{ $labels.kind }}: see raftoral status"
+          runbook: docs/operating/monitoring.md#raftoralnodeproblem
       - alert: RaftoralBackupOld
         expr: time() - max by (job) (max_over_time(raftoral_backup_timestamp_seconds[2d])) > 86400
         for: 1d

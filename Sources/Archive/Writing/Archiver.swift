@@ -29,9 +29,7 @@ package final class Archiver: GroupService {
         let chain = ArchiveChain(store, clusterID: node.clusterID, keys: keys, work: node.environment.work, bugs: bugs)
         let archiver = Archiver(cluster, chain)
         archiver.log.isProbed = isProbed
-        node.archive.problems = { [weak archiver, others = node.archive.problems] in
-            others() + (archiver?.problems ?? [])
-        }
+        node.problems.add("archive") { [weak archiver] in archiver?.problems ?? [] }
         cluster.add(archiver)
         return archiver
     }

@@ -6,8 +6,6 @@ package final class ArchiveState {
     package private(set) var index: LogIndex = 0
     /// Why this node's last attempt to extend the archive has failed. Nil after a success, and on a follower.
     package var failure: String?
-    /// Sentences for the status.
-    package var problems: () -> [String] = { [] }
     private let clock: any Clock
     private var advancedAt: Nanoseconds
     private var advancedAgeMilliseconds: UInt64 = 0

@@ -121,7 +121,7 @@ extension ClusterSurvey.Result {
 extension ClusterSurvey {
     fileprivate static func notes(on node: NodeReport, nowMilliseconds: Int64) -> [String] {
         var notes = node.diskProblem.isEmpty ? [] : ["Node \(node.nodeID): \(node.diskProblem)."]
-        notes += (node.facts?.archiveProblems ?? []).map { "Node \(node.nodeID): \($0)." }
+        notes += (node.facts?.problems ?? []).map { "Node \(node.nodeID): \($0)." }
         if node.lagEntryCount > lagEntryCountMax {
             notes.append(
                 "Node \(node.nodeID) is \(node.lagEntryCount) entries behind. If this lasts, check its disk and processor."

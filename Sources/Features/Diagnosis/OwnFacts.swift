@@ -46,7 +46,7 @@ final class OwnFacts: GroupService {
                 archiveLocation: node.configuration.archive?.location ?? "",
                 archiveMilliseconds: node.archive.index == 0
                     ? 0 : node.clock.wallMilliseconds - Int64(node.archive.ageMilliseconds),
-                archiveProblems: node.archive.problems())
+                problems: node.problems.sentences)
             call.respond(
                 GetNodeReportResponse(
                     nodeID: node.id, clusterID: node.clusterID, version: Version.text, facts: facts,

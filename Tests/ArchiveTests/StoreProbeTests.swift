@@ -28,7 +28,7 @@ final class StoreProbeTests: XCTestCase {
         ]
         for (flaw, reason) in reasons {
             let failure = await failure(of: FlawedStore(flaw))
-            XCTAssertTrue(failure?.kind == .refused && failure?.description.contains(reason) == true, "\(flaw)")
+            XCTAssertTrue(failure?.kind == .unfit && failure?.description.contains(reason) == true, "\(flaw)")
         }
     }
 

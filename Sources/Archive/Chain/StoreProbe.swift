@@ -11,7 +11,7 @@ package struct StoreProbe {
     private let store: any ObjectStore
     private let prefix: String
 
-    /// Throws `.refused` with the reason if the store breaks a promise. `id` is random, so that probes do not delete each other's
+    /// Throws `.unfit` with the reason if the store breaks a promise. `id` is random, so that probes do not delete each other's
     /// objects. After a failure the same id may be used again.
     package static func run(_ store: any ObjectStore, id: UInt64) async throws(ObjectStoreError) {
         let probe = StoreProbe(store: store, prefix: "probe/\(id)/")
@@ -22,7 +22,7 @@ package struct StoreProbe {
             try await probe.list(names)
         } catch {
             // A store that is down would only delay the report, and a late deletion could disturb the next attempt.
-            if error.kind == .refused { await probe.remove(names) }
+            if error.kind != .unavailable { await probe.remove(names) }
             throw error
         }
         await probe.remove(names)
@@ -89,13 +89,8 @@ package struct StoreProbe {
         Array("Writer \(writer) of Raftoral has tried this store. You may delete this object.\n".utf8)
     }
 
-    private static let verdict = "cannot keep an archive"
-
-    /// The store has answered, and has broken its promise. Other refusals may pass, as when credentials are renewed.
-    package static func isVerdict(_ error: ObjectStoreError) -> Bool { error.description.contains(verdict) }
-
     private func broken(_ reason: String) -> ObjectStoreError {
         ObjectStoreError(
-            .refused, "\(store.location) \(Self.verdict): \(reason). Upgrade the store, or use another one")
+            .unfit, "\(store.location) cannot keep an archive: \(reason). Upgrade the store, or use another one")
     }
 }

@@ -25,6 +25,8 @@ package struct ObjectStoreError: Error, Equatable, Sendable, CustomStringConvert
         case unavailable
         /// The store has refused the credentials or the request, or the bucket does not exist.
         case refused
+        /// The store has answered, but has broken a promise of `ObjectStore`. New credentials would not help.
+        case unfit
     }
 
     package var kind: Kind

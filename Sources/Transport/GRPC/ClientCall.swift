@@ -103,7 +103,7 @@ public class ClientCall: HTTP2Stream {
         case .closed(.noError): complete(GRPCStatus(.internalError, "the stream ended without a status"))
         case .closed(let error): complete(GRPCStatus(resetBy: error))
         case .connectionLost(let reason):
-            complete(GRPCStatus(.unavailable, "connection to \(channelName) lost: \(reason)"))
+            complete(GRPCStatus(unavailable: .connection, "connection to \(channelName) lost: \(reason)"))
         }
     }
 

@@ -31,7 +31,7 @@ public final class GRPCChannel {
     private var lastState = State.idle
     private var attempt: UInt64 = 0
     /// Why the last attempt failed, naming the target.
-    private var lastFailure = ""
+    private var lastFailure = GRPCStatus(.unavailable)
     private var backoff: Backoff
     private lazy var backoffTimer = TimerAction { [weak self] in self?.backoffEnded() }
     private var keepaliveDoublings = 0
@@ -144,7 +144,7 @@ public final class GRPCChannel {
     private var unavailable: GRPCStatus {
         switch phase {
         case .closed: GRPCStatus(.unavailable, "\(target): the channel is closed")
-        case .idle, .connecting, .handshaking, .ready, .backoff: GRPCStatus(.unavailable, lastFailure)
+        case .idle, .connecting, .handshaking, .ready, .backoff: lastFailure
         }
     }
 
@@ -238,11 +238,14 @@ public final class GRPCChannel {
 
     private func connected(_ result: Result<any Connection, NetworkError>) {
         switch result {
-        case .failure(let error): attemptFailed("cannot connect to \(target): \(error)")
+        case .failure(let error):
+            // Only a connection that was made can break.
+            let cause: GRPCStatus.Cause = if case .broken = error { .handshake } else { .connection }
+            attemptFailed(cause, "cannot connect to \(target): \(error)")
         case .success(let transport):
             guard let connection = try? ClientConnection(transport, channel: self) else {
                 transport.close()
-                return attemptFailed("no memory for a connection to \(target)")
+                return attemptFailed(.connection, "no memory for a connection to \(target)")
             }
             for _ in 0..<keepaliveDoublings { connection.slowDownKeepalive() }
             phase = .handshaking(connection)
@@ -279,12 +282,12 @@ public final class GRPCChannel {
             phase = .idle
             openWaitingLater()
         } else {
-            attemptFailed("connection to \(target) lost: \(reason)")
+            attemptFailed(state == .ready ? .connection : .handshake, "connection to \(target) lost: \(reason)")
         }
     }
 
-    private func attemptFailed(_ reason: String) {
-        lastFailure = reason
+    private func attemptFailed(_ cause: GRPCStatus.Cause, _ reason: String) {
+        lastFailure = GRPCStatus(unavailable: cause, reason)
         let now = context.clock.now
         let until = now + backoff.next()
         phase = .backoff(until: until)

@@ -23,7 +23,18 @@ public enum GRPCCode: UInt8, Error, Sendable, CaseIterable {
 
 /// How a call ended. Thrown and returned where a call can fail.
 public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
+    /// What a client knows of a failure beyond its code. It is not sent, and statuses that differ only in it are equal.
+    package enum Cause: Sendable {
+        case other
+        /// The server was not reached, or the connection broke during the call.
+        case connection
+        /// The server accepted the connection, but TLS or HTTP/2 did not begin.
+        case handshake
+        case unknownNamespace
+    }
+
     public var code: GRPCCode
+    package var cause = Cause.other
     /// For people; any Unicode text. Over the wire it is cut after `messageByteCountMax` bytes.
     public var message: String
 
@@ -33,6 +44,13 @@ public struct GRPCStatus: Error, Equatable, Sendable, CustomStringConvertible {
     }
 
     public init(_ code: GRPCCode, _ message: String = "") { self.init(code: code, message: message) }
+
+    init(unavailable cause: Cause, _ message: String) {
+        self.init(code: .unavailable, message: message)
+        self.cause = cause
+    }
+
+    public static func == (left: Self, right: Self) -> Bool { left.code == right.code && left.message == right.message }
 
     public static let ok = GRPCStatus(code: .ok)
     /// The message of a status on the wire. A longer one is cut.

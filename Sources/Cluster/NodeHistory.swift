@@ -7,7 +7,7 @@ package struct NodeHistory {
 
     /// The oldest first.
     package private(set) var events: [ClusterEvent] = []
-    /// When it last sent a whole backup; 0: it has not.
+    /// When it last sent a whole backup, also before its start; 0: it has not.
     package internal(set) var backupMilliseconds: Int64 = 0
 
     mutating func add(_ text: String, at milliseconds: Int64) {

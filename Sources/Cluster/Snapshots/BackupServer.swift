@@ -20,6 +20,8 @@ final class BackupServer {
     private let group: LocalGroup
     private let membershipGroup: LocalGroup
     private let membership: MembershipMachine
+    private let lastBackup: LastBackupFile
+    private var isRecording = false
     private var current: Backup?
     private var isMaking = false
     private var progress = ImageProgress()
@@ -36,6 +38,13 @@ final class BackupServer {
         self.group = group
         self.membershipGroup = membershipGroup
         self.membership = membership
+        lastBackup = LastBackupFile(
+            directory: stores.directory.path, clusterID: node.clusterID, disk: node.environment.disk)
+        node.environment.work.perform { [lastBackup] in
+            lastBackup.loadMilliseconds() ?? 0
+        } completion: {
+            node.history.backupMilliseconds = max(node.history.backupMilliseconds, $0)
+        }
     }
 
     private var limits: NodeLimits { node.limits.node }
@@ -134,16 +143,33 @@ final class BackupServer {
                     GRPCStatus(code: .resourceExhausted, message: "a piece of this backup is being read: one at a time")
                 ))
         }
-        backup.file.read(at: request.offset) { [node] result in
+        backup.file.read(at: request.offset) { [weak self] result in
             switch result {
             case .success(let piece)?:
-                if !piece.isEmpty, request.offset &+ UInt64(piece.count) == backup.file.byteCount {
-                    node.history.backupMilliseconds = node.clock.wallMilliseconds
+                let response = ReadBackupResponse(data: piece, checksum: StateFiles.checksumOf(piece))
+                guard let self, !piece.isEmpty, request.offset &+ UInt64(piece.count) == backup.file.byteCount else {
+                    return completion(.success(response))
                 }
-                completion(.success(ReadBackupResponse(data: piece, checksum: StateFiles.checksumOf(piece))))
+                recordBackup { completion(.success(response)) }
             case .failure(let error)?: completion(.failure(error.backupStatus))
             case nil: completion(.failure(GRPCStatus(code: .notFound, message: "the backup is gone")))
             }
+        }
+    }
+
+    /// The last piece waits for the record, so a node that is killed right after a backup remembers it.
+    private func recordBackup(completion: @escaping () -> Void) {
+        let milliseconds = node.clock.wallMilliseconds
+        node.history.backupMilliseconds = milliseconds
+        guard !isRecording, !isClosed else { return completion() }
+        isRecording = true
+        node.environment.work.perform { [lastBackup] () -> StorageError? in
+            do throws(StorageError) { try lastBackup.save(milliseconds: milliseconds) } catch { return error }
+            return nil
+        } completion: { [self] failure in
+            isRecording = false
+            if let failure { node.log(.warning, "cannot record the time of the backup", ["reason": "\(failure)"]) }
+            completion()
         }
     }
 

@@ -57,7 +57,7 @@ final class OwnFacts: GroupService {
     func collect(into exposition: inout Exposition) {
         exposition.gauge(
             "raftoral_backup_timestamp_seconds",
-            "When this node last sent a whole backup, in Unix time. 0: not since it started.",
+            "When this node last sent a whole backup, in Unix time. 0: never.",
             Double(node.history.backupMilliseconds) / 1_000)
         if let diskFreeByteCount {
             exposition.gauge(

@@ -36,7 +36,7 @@ export function cluster(visit) {
     return report && [
       verdict(report.health, "h1", report.verdict),
       h("p.lead", dotted(`As node ${report.answeringNodeId} sees it`,
-        report.backupMilliseconds ? ["Backup ", when(report.backupMilliseconds)] : "No backup since the nodes started",
+        report.backupMilliseconds ? ["Backup ", when(report.backupMilliseconds)] : "No backup by these nodes",
         report.archiveMilliseconds && ["Archived ", when(report.archiveMilliseconds)],
         report.clusterId && ["Cluster ", id(report.clusterId)])),
       notes(report),

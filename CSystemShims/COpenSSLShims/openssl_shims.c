@@ -133,7 +133,8 @@ const char *raftoral_tls_use_key(raftoral_tls_context *context, const void *pem,
     BIO_free(input);
     ERR_clear_error();
     if (!key) return "it holds no private key in PEM form without a password";
-    bool is_used = SSL_CTX_use_PrivateKey(context, key) == 1 && SSL_CTX_check_private_key(context) == 1;
+    bool is_alone = !SSL_CTX_get0_certificate(context);
+    bool is_used = SSL_CTX_use_PrivateKey(context, key) == 1 && (is_alone || SSL_CTX_check_private_key(context) == 1);
     EVP_PKEY_free(key);
     ERR_clear_error();
     return is_used ? NULL : "the key does not belong to the certificate";

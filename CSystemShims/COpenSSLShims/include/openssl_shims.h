@@ -36,6 +36,11 @@ bool raftoral_tls_serve_name(
 /// When the context's own certificate begins and ends to be valid, Unix time; false without a certificate.
 bool raftoral_tls_validity(
     raftoral_tls_context *_Nonnull context, int64_t *_Nonnull not_before, int64_t *_Nonnull not_after);
+/// Why the context's own CAs would refuse its certificate as that of a server or of a client; NULL if they accept it. The dates of
+/// that certificate are ignored, but not those of its issuers.
+const char *_Nullable raftoral_tls_chain_failure(raftoral_tls_context *_Nonnull context, bool as_server);
+/// Whether a client that calls `host` finds it in the context's own certificate.
+bool raftoral_tls_names_host(raftoral_tls_context *_Nonnull context, const char *_Nonnull host);
 
 // ---------------------------------------------------------------------------------------------
 // Sessions: one connection

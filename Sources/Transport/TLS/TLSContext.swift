@@ -115,23 +115,27 @@ final class TLSContext {
 
     private func fill(_ credentials: TLSCredentials, _ time: Int64) throws(TLSFailure) {
         if !credentials.certificates.isEmpty {
-            try use(credentials.certificates, as: .certificates) { raftoral_tls_use_certificates(pointer, $0, $1) }
-            try use(credentials.privateKey, as: .privateKey) { raftoral_tls_use_key(pointer, $0, $1) }
+            try use(credentials.certificates, as: .certificates)
+            try use(credentials.privateKey, as: .privateKey)
             try checkValidity(time)
         }
         if !credentials.trusted.isEmpty {
-            try use(credentials.trusted, as: .trusted) { raftoral_tls_trust(pointer, $0, $1) }
+            try use(credentials.trusted, as: .trusted)
         }
     }
 
-    private func use(
-        _ pem: [UInt8], as part: TLSFailure.Part, _ body: (UnsafeRawPointer?, Int) -> UnsafePointer<CChar>?
-    ) throws(TLSFailure) {
-        let reason = pem.withUnsafeBytes { bytes in body(bytes.baseAddress, bytes.count).map { String(cString: $0) } }
-        if let reason { throw TLSFailure(part: part, reason: reason, file: files[part]) }
+    func use(_ pem: [UInt8], as part: TLSFailure.Part) throws(TLSFailure) {
+        let reason: UnsafePointer<CChar>? =
+            switch part {
+            case .certificates: raftoral_tls_use_certificates(pointer, pem, pem.count)
+            case .privateKey: raftoral_tls_use_key(pointer, pem, pem.count)
+            case .trusted: raftoral_tls_trust(pointer, pem, pem.count)
+            case .context: nil
+            }
+        if let reason { throw TLSFailure(part: part, reason: String(cString: reason), file: files[part]) }
     }
 
-    private func checkValidity(_ time: Int64) throws(TLSFailure) {
+    func checkValidity(_ time: Int64) throws(TLSFailure) {
         guard let validity else { return }
         if time > validity.upperBound {
             let days = (time - validity.upperBound) / 86_400

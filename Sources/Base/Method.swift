@@ -7,6 +7,18 @@ package struct Method: Sendable {
         case peer, peerOrReader, peerOrAdmin
     }
 
+    /// What a call changes. docs/operating/audit.md says which calls leave a line.
+    package enum Audit: Sendable {
+        /// An operator intervenes, configures or makes a backup.
+        case admin
+        /// The daily work of clients, such as starts and signals.
+        case change
+        /// A worker takes or answers a task.
+        case work
+        /// The call changes nothing, or is one between nodes.
+        case none
+    }
+
     /// Which roles count: those for the whole cluster always do.
     package enum Scope: Sendable {
         case cluster
@@ -42,6 +54,7 @@ package struct Method: Sendable {
     /// `/package.Service/Method`
     package let path: String
     package let role: Role
+    package let audit: Audit
     package let namespace: Scope
     /// The lowest protocol level of the cluster at which the method is served.
     package let level: UInt32
@@ -50,13 +63,22 @@ package struct Method: Sendable {
     package let node: Node
     package let whenUnready: Dismissal
     package let size: Size
+    /// The fields of the request that the audit log shows, each with the field numbers that lead to it: `namespace=1 runId=2.2`.
+    package let target: String
+    /// The same for the answer.
+    package let answeredTarget: String
 
     package init(
-        _ path: String, role: Role, namespace: Scope = .cluster, level: UInt32 = 0, needsRuns: Bool = false,
-        node: Node = .any, whenUnready: Dismissal = .stays, size: Size = .normal
+        _ path: String, role: Role, audit: Audit = .none, namespace: Scope = .cluster, level: UInt32 = 0,
+        needsRuns: Bool = false,
+        node: Node = .any, whenUnready: Dismissal = .stays, size: Size = .normal, target: String = "",
+        answeredTarget: String = ""
     ) {
         self.path = path
         self.role = role
+        self.audit = audit
+        self.target = target
+        self.answeredTarget = answeredTarget
         self.namespace = namespace
         self.level = level
         self.needsRuns = needsRuns

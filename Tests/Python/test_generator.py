@@ -85,7 +85,9 @@ def test_a_field_that_cannot_be_always_sent_is_refused(generate, rule, problem):
         ("", "/some.Shop/Buy has no role"),
         ('all = { role = "reader" }', "give each method its own"),
         ('Buy = { role = "reader", leader = true }', "unknown column 'leader'"),
-        ('Buy = { role = "reader" }\nSell = { role = "reader" }', "has no rpc Sell"),
+        ('Buy = { role = "admin" }', "does not say how it is audited"),
+        ('all = { audit = "none" }\nBuy = { role = "admin" }', "has the column 'audit'"),
+        ('Buy = { role = "reader", audit = "none" }\nSell = { role = "reader" }', "has no rpc Sell"),
     ],
 )
 def test_each_method_needs_its_own_role(generate, tmp_path, rows, problem):

@@ -2,7 +2,7 @@
 
 usage: python3 scripts/messages/methods.py DESCRIPTORS TABLE
 
-DESCRIPTORS has all services of a node, and TABLE is proto/methods.toml. Fails unless each rpc has a row with a role.
+DESCRIPTORS has all services of a node, and TABLE is proto/methods.toml. Fails unless each rpc has a row with `role` and `audit`.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import sys
 import tomllib
 from pathlib import Path
 
+import audit_targets
 import descriptors
 from names import lower_camel
 from swift import HEADER
@@ -20,6 +21,7 @@ Row = dict[str, str | int | bool]
 # The columns of a row, and their labels in Swift's `Method`.
 COLUMNS = {
     "role": "role",
+    "audit": "audit",
     "namespace": "namespace",
     "level": "level",
     "runs": "needsRuns",
@@ -27,6 +29,7 @@ COLUMNS = {
     "unready": "whenUnready",
     "size": "size",
 }
+AUDITS = ("admin", "change", "work", "none")
 
 
 class TableError(Exception):
@@ -39,10 +42,12 @@ def literal(value: str | int | bool) -> str:
     return str(value).lower()
 
 
-def rows(service: descriptors.Service, table: dict[str, Row]) -> list[str]:
+def rows(service: descriptors.Service, table: dict[str, Row], messages: dict[str, descriptors.Message]) -> list[str]:
     defaults = table.pop("all", {})
     if "role" in defaults:
         raise TableError(f"{service.full_name}.all has a role: give each method its own")
+    if "audit" in defaults:
+        raise TableError(f"{service.full_name}.all has the column 'audit': give each method its own")
     lines = []
     for method in service.methods:
         row = defaults | table.pop(method.name, {})
@@ -50,7 +55,13 @@ def rows(service: descriptors.Service, table: dict[str, Row]) -> list[str]:
             raise TableError(f'{method.path} has no role: add `{method.name} = {{ role = "…" }}` to ["{service.full_name}"]')
         if unknown := row.keys() - COLUMNS.keys():
             raise TableError(f"{method.path} has the unknown column '{min(unknown)}': use {', '.join(COLUMNS)}")
+        if row.get("audit") not in AUDITS:
+            raise TableError(f"{method.path} does not say how it is audited: set `audit` in its row to one of {', '.join(AUDITS)}")
         columns = ", ".join(f"{label}: {literal(row[name])}" for name, label in COLUMNS.items() if name in row)
+        if row["role"] != "anyone" and (target := audit_targets.targets(method.request, audit_targets.REQUEST, messages)):
+            columns += f', target: "{target}"'
+        if row["audit"] in ("admin", "change") and (target := audit_targets.targets(method.response, audit_targets.ANSWER, messages)):
+            columns += f', answeredTarget: "{target}"'
         lines.append(f'        Method("{method.path}", {columns}),')
     if table:
         raise TableError(f"{service.full_name} has no rpc {min(table)}: remove its row")
@@ -63,9 +74,11 @@ def main(arguments: list[str]) -> int:
         return 2
     source, path = map(Path, arguments)
     table = tomllib.loads(path.read_text())
-    services = [service for file in descriptors.read(source.read_bytes()) for service in file.services]
+    files = descriptors.read(source.read_bytes())
+    messages = {message.full_name: message for file in files for message in file.messages}
+    services = [service for file in files for service in file.services]
     try:
-        lines = [line for service in services for line in rows(service, table.get(service.full_name, {}))]
+        lines = [line for service in services for line in rows(service, table.get(service.full_name, {}), messages)]
     except TableError as error:
         print(f"{path}: {error}", file=sys.stderr)
         return 1

@@ -4417,7 +4417,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor =
   (ProtobufCMessageInit) raftoral__engine__task_token__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[7] =
 {
   {
     "queue",
@@ -4491,20 +4491,34 @@ static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "principal",
+    170,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TaskOffer, principal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__task_offer__field_indices_by_name[] = {
   1,   /* field[1] = for_activities */
   2,   /* field[2] = from_sticky_queue */
   3,   /* field[3] = identity */
+  6,   /* field[6] = principal */
   0,   /* field[0] = queue */
   4,   /* field[4] = request_id */
   5,   /* field[5] = version */
 };
-static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 60, 5 },
-  { 0, 6 }
+  { 170, 6 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
 {
@@ -4514,10 +4528,10 @@ const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
   "Raftoral__Engine__TaskOffer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__TaskOffer),
-  6,
+  7,
   raftoral__engine__task_offer__field_descriptors,
   raftoral__engine__task_offer__field_indices_by_name,
-  2,  raftoral__engine__task_offer__number_ranges,
+  3,  raftoral__engine__task_offer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__task_offer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6052,7 +6066,7 @@ const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descripto
   (ProtobufCMessageInit) raftoral__engine__change_run_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[16] =
 {
   {
     "number",
@@ -6234,6 +6248,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "principal",
+    170,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, principal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   6,   /* field[6] = closed_milliseconds */
@@ -6244,6 +6270,7 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   0,   /* field[0] = number */
   13,   /* field[13] = part_count */
   10,   /* field[10] = position */
+  15,   /* field[15] = principal */
   11,   /* field[11] = problem */
   2,   /* field[2] = request */
   12,   /* field[12] = selection */
@@ -6252,11 +6279,12 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   7,   /* field[7] = total_count */
   14,   /* field[14] = wait */
 };
-static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 140, 12 },
-  { 0, 15 }
+  { 170, 15 },
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
 {
@@ -6266,10 +6294,10 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
   "Raftoral__Engine__BatchJob",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchJob),
-  15,
+  16,
   raftoral__engine__batch_job__field_descriptors,
   raftoral__engine__batch_job__field_indices_by_name,
-  2,  raftoral__engine__batch_job__number_ranges,
+  3,  raftoral__engine__batch_job__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_job__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -4961,7 +4961,7 @@ const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor =
   (ProtobufCMessageInit) raftoral__run_nexus_task_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[5] =
 {
   {
     "method",
@@ -5011,17 +5011,31 @@ static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "principal",
+    170,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedCall, principal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__forwarded_call__field_indices_by_name[] = {
   2,   /* field[2] = call_id */
   3,   /* field[3] = copy */
   0,   /* field[0] = method */
+  4,   /* field[4] = principal */
   1,   /* field[1] = request */
 };
-static const ProtobufCIntRange raftoral__forwarded_call__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__forwarded_call__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 170, 4 },
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
 {
@@ -5031,10 +5045,10 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   "Raftoral__ForwardedCall",
   "raftoral",
   sizeof(Raftoral__ForwardedCall),
-  4,
+  5,
   raftoral__forwarded_call__field_descriptors,
   raftoral__forwarded_call__field_indices_by_name,
-  1,  raftoral__forwarded_call__number_ranges,
+  2,  raftoral__forwarded_call__number_ranges,
   (ProtobufCMessageInit) raftoral__forwarded_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6713,7 +6727,7 @@ const ProtobufCMessageDescriptor raftoral__workflow_command__descriptor =
   (ProtobufCMessageInit) raftoral__workflow_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__execution_input__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__execution_input__field_descriptors[4] =
 {
   {
     "command",
@@ -6751,16 +6765,30 @@ static const ProtobufCFieldDescriptor raftoral__execution_input__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "principal",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ExecutionInput, principal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__execution_input__field_indices_by_name[] = {
   0,   /* field[0] = command */
   2,   /* field[2] = namespace */
   1,   /* field[1] = offers */
+  3,   /* field[3] = principal */
 };
-static const ProtobufCIntRange raftoral__execution_input__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__execution_input__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 15, 3 },
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__execution_input__descriptor =
 {
@@ -6770,14 +6798,14 @@ const ProtobufCMessageDescriptor raftoral__execution_input__descriptor =
   "Raftoral__ExecutionInput",
   "raftoral",
   sizeof(Raftoral__ExecutionInput),
-  3,
+  4,
   raftoral__execution_input__field_descriptors,
   raftoral__execution_input__field_indices_by_name,
-  1,  raftoral__execution_input__number_ranges,
+  2,  raftoral__execution_input__number_ranges,
   (ProtobufCMessageInit) raftoral__execution_input__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptors[13] =
 {
   {
     "workflow_id",
@@ -6923,6 +6951,18 @@ static const ProtobufCFieldDescriptor raftoral__workflow_start__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "principal",
+    170,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__WorkflowStart, principal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
   3,   /* field[3] = input */
@@ -6930,6 +6970,7 @@ static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
   10,   /* field[10] = options */
   5,   /* field[5] = owner_incarnation */
   4,   /* field[4] = owner_node_id */
+  12,   /* field[12] = principal */
   6,   /* field[6] = request_id */
   11,   /* field[11] = seed */
   7,   /* field[7] = traceparent */
@@ -6938,11 +6979,12 @@ static const unsigned raftoral__workflow_start__field_indices_by_name[] = {
   0,   /* field[0] = workflow_id */
   1,   /* field[1] = workflow_type */
 };
-static const ProtobufCIntRange raftoral__workflow_start__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__workflow_start__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 130, 11 },
-  { 0, 12 }
+  { 170, 12 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
 {
@@ -6952,10 +6994,10 @@ const ProtobufCMessageDescriptor raftoral__workflow_start__descriptor =
   "Raftoral__WorkflowStart",
   "raftoral",
   sizeof(Raftoral__WorkflowStart),
-  12,
+  13,
   raftoral__workflow_start__field_descriptors,
   raftoral__workflow_start__field_indices_by_name,
-  2,  raftoral__workflow_start__number_ranges,
+  3,  raftoral__workflow_start__number_ranges,
   (ProtobufCMessageInit) raftoral__workflow_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

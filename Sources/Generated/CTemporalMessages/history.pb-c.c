@@ -2584,7 +2584,7 @@ void   temporal__api__history__v1__workflow_execution_update_completed_event_att
   assert(message->base.descriptor == &temporal__api__history__v1__workflow_execution_update_completed_event_attributes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[63] =
+static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event__field_descriptors[64] =
 {
   {
     "event_id",
@@ -3342,6 +3342,18 @@ static const ProtobufCFieldDescriptor temporal__api__history__v1__history_event_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "principal",
+    303,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__History__V1__HistoryEvent, principal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__history__v1__history_event__field_indices_by_name[] = {
   20,   /* field[20] = activity_task_cancel_requested_event_attributes */
@@ -3373,6 +3385,7 @@ static const unsigned temporal__api__history__v1__history_event__field_indices_b
   48,   /* field[48] = nexus_operation_scheduled_event_attributes */
   49,   /* field[49] = nexus_operation_started_event_attributes */
   53,   /* field[53] = nexus_operation_timed_out_event_attributes */
+  63,   /* field[63] = principal */
   29,   /* field[29] = request_cancel_external_workflow_execution_failed_event_attributes */
   28,   /* field[28] = request_cancel_external_workflow_execution_initiated_event_attributes */
   41,   /* field[41] = signal_external_workflow_execution_failed_event_attributes */
@@ -3415,7 +3428,7 @@ static const ProtobufCIntRange temporal__api__history__v1__history_event__number
   { 48, 45 },
   { 51, 46 },
   { 300, 60 },
-  { 0, 63 }
+  { 0, 64 }
 };
 const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__descriptor =
 {
@@ -3425,7 +3438,7 @@ const ProtobufCMessageDescriptor temporal__api__history__v1__history_event__desc
   "Temporal__Api__History__V1__HistoryEvent",
   "temporal.api.history.v1",
   sizeof(Temporal__Api__History__V1__HistoryEvent),
-  63,
+  64,
   temporal__api__history__v1__history_event__field_descriptors,
   temporal__api__history__v1__history_event__field_indices_by_name,
   5,  temporal__api__history__v1__history_event__number_ranges,

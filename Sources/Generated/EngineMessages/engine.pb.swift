@@ -406,14 +406,17 @@ public struct TaskOffer: ComparedByEncoding {
     public var requestID: String
     /// Of the worker; empty: it has none.
     public var version: String
+    /// Of the worker, as events have it. From protocol level 8 on.
+    public var principal: [UInt8]
 
-    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", version: String = "") {
+    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", version: String = "", principal: [UInt8] = []) {
         self.queue = queue
         self.isForActivities = isForActivities
         self.isFromStickyQueue = isFromStickyQueue
         self.identity = identity
         self.requestID = requestID
         self.version = version
+        self.principal = principal
     }
 }
 
@@ -437,10 +440,12 @@ extension TaskOffer: ProtobufMessage {
             isFromStickyQueue: raw.pointee.from_sticky_queue != 0,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.TaskOffer.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.TaskOffer.request_id"),
-            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"))
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"),
+            principal: FieldReader.bytes(raw.pointee.principal))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if !self.version.isEmpty { writer.text(60, self.version) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if !self.identity.isEmpty { writer.text(4, self.identity) }
@@ -1278,8 +1283,10 @@ public struct BatchJob: ComparedByEncoding {
     public var partCount: Int64
     /// Why its next step has been put off.
     public var wait: String
+    /// Who has started it, as events have it.
+    public var principal: [UInt8]
 
-    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "") {
+    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "", principal: [UInt8] = []) {
         self.number = number
         self.namespace = namespace
         self.request = request
@@ -1295,6 +1302,7 @@ public struct BatchJob: ComparedByEncoding {
         self.selection = selection
         self.partCount = partCount
         self.wait = wait
+        self.principal = principal
     }
 }
 
@@ -1327,10 +1335,12 @@ extension BatchJob: ProtobufMessage {
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.BatchJob.problem"),
             selection: try FieldReader.message(raw.pointee.selection),
             partCount: raw.pointee.part_count,
-            wait: try FieldReader.text(raw.pointee.wait, "raftoral.engine.BatchJob.wait"))
+            wait: try FieldReader.text(raw.pointee.wait, "raftoral.engine.BatchJob.wait"),
+            principal: FieldReader.bytes(raw.pointee.principal))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if !self.wait.isEmpty { writer.text(142, self.wait) }
         if self.partCount != 0 { writer.varint(141, UInt64(truncatingIfNeeded: self.partCount)) }
         if let value = self.selection { do { let mark = writer.count; value.write(to: &writer); writer.header(140, since: mark) } }

@@ -175,12 +175,15 @@ public struct ForwardedCall: WireMessage {
     public var callID: String
     /// Counts from 1 how often it has been passed on; 0 from nodes of 0.2.0.
     public var copy: UInt32
+    /// Temporal.api.common.v1.Principal: the caller that the asking node has authenticated.
+    public var principal: [UInt8]
 
-    public init(method: String = "", request: [UInt8] = [], callID: String = "", copy: UInt32 = 0) {
+    public init(method: String = "", request: [UInt8] = [], callID: String = "", copy: UInt32 = 0, principal: [UInt8] = []) {
         self.method = method
         self.request = request
         self.callID = callID
         self.copy = copy
+        self.principal = principal
     }
 }
 
@@ -202,10 +205,12 @@ extension ForwardedCall: ProtobufMessage {
             method: try FieldReader.text(raw.pointee.method, "raftoral.ForwardedCall.method"),
             request: FieldReader.bytes(raw.pointee.request),
             callID: try FieldReader.text(raw.pointee.call_id, "raftoral.ForwardedCall.call_id"),
-            copy: raw.pointee.copy)
+            copy: raw.pointee.copy,
+            principal: FieldReader.bytes(raw.pointee.principal))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if self.copy != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.copy)) }
         if !self.callID.isEmpty { writer.text(3, self.callID) }
         if !self.request.isEmpty { writer.bytes(2, self.request) }
@@ -1192,11 +1197,14 @@ extension Command {
         public var offers: [[UInt8]]
         /// Of the caller; empty: default. From protocol level 7 on.
         public var namespace: String
+        /// Temporal.api.common.v1.Principal: the authenticated caller. From protocol level 8 on.
+        public var principal: [UInt8]
 
-        public init(command: [UInt8] = [], offers: [[UInt8]] = [], namespace: String = "") {
+        public init(command: [UInt8] = [], offers: [[UInt8]] = [], namespace: String = "", principal: [UInt8] = []) {
             self.command = command
             self.offers = offers
             self.namespace = namespace
+            self.principal = principal
         }
     }
 }
@@ -1209,10 +1217,12 @@ extension Command.Execution: ProtobufMapped {
         self.init(
             command: FieldReader.bytes(raw.pointee.command),
             offers: try FieldReader.list(raw.pointee.n_offers, raw.pointee.offers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
-            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ExecutionInput.namespace"))
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ExecutionInput.namespace"),
+            principal: FieldReader.bytes(raw.pointee.principal))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.principal.isEmpty { writer.bytes(15, self.principal) }
         if !self.namespace.isEmpty { writer.text(3, self.namespace) }
         for element in self.offers.reversed() { writer.bytes(2, element) }
         if !self.command.isEmpty { writer.bytes(1, self.command) }
@@ -1237,8 +1247,10 @@ extension Command {
         public var options: RunOptions?
         /// Random; makes the run's UUID differ from those of other clusters. From protocol level 8 on.
         public var seed: UInt64
+        /// As in ExecutionInput.
+        public var principal: [UInt8]
 
-        public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, requestID: String = "", trace: TraceContext? = nil, namespace: String = "", options: RunOptions? = nil, seed: UInt64 = 0) {
+        public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload, owner: NodeID = 0, ownerIncarnation: Incarnation = 0, requestID: String = "", trace: TraceContext? = nil, namespace: String = "", options: RunOptions? = nil, seed: UInt64 = 0, principal: [UInt8] = []) {
             self.workflowID = workflowID
             self.type = type
             self.version = version
@@ -1250,6 +1262,7 @@ extension Command {
             self.namespace = namespace
             self.options = options
             self.seed = seed
+            self.principal = principal
         }
     }
 }
@@ -1270,10 +1283,12 @@ extension Command.Start: ProtobufMapped {
             trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.WorkflowStart.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.WorkflowStart.tracestate")),
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.WorkflowStart.namespace"),
             options: try FieldReader.message(raw.pointee.options),
-            seed: raw.pointee.seed)
+            seed: raw.pointee.seed,
+            principal: FieldReader.bytes(raw.pointee.principal))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if self.seed != 0 { writer.varint(130, UInt64(truncatingIfNeeded: self.seed)) }
         if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
         if !self.namespace.isEmpty { writer.text(10, self.namespace) }

@@ -15,9 +15,10 @@ extension Temporal {
         public var workerMayIgnore: Bool
         public var userMetadata: [UInt8]
         public var links: [[UInt8]]
+        public var principal: [UInt8]
         public var attributes: Attributes?
 
-        public init(eventID: Int64 = 0, eventTime: Temporal.Timestamp? = nil, eventType: Temporal.EventType = .unspecified, taskID: Int64 = 0, workerMayIgnore: Bool = false, userMetadata: [UInt8] = [], links: [[UInt8]] = [], attributes: Attributes? = nil) {
+        public init(eventID: Int64 = 0, eventTime: Temporal.Timestamp? = nil, eventType: Temporal.EventType = .unspecified, taskID: Int64 = 0, workerMayIgnore: Bool = false, userMetadata: [UInt8] = [], links: [[UInt8]] = [], principal: [UInt8] = [], attributes: Attributes? = nil) {
             self.eventID = eventID
             self.eventTime = eventTime
             self.eventType = eventType
@@ -25,6 +26,7 @@ extension Temporal {
             self.workerMayIgnore = workerMayIgnore
             self.userMetadata = userMetadata
             self.links = links
+            self.principal = principal
             self.attributes = attributes
         }
     }
@@ -113,10 +115,12 @@ extension Temporal.HistoryEvent: ProtobufMessage {
             workerMayIgnore: raw.pointee.worker_may_ignore != 0,
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata),
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) },
+            principal: FieldReader.bytes(raw.pointee.principal),
             attributes: try Attributes.load(raw))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.principal.isEmpty { writer.bytes(303, self.principal) }
         for element in self.links.reversed() { writer.bytes(302, element) }
         if !self.userMetadata.isEmpty { writer.bytes(301, self.userMetadata) }
         if self.workerMayIgnore { writer.varint(300, self.workerMayIgnore ? 1 : 0) }

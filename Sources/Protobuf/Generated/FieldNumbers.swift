@@ -43,6 +43,7 @@ public enum ExecutionInputField {
     @inlinable public static var command: UInt64 { 1 }
     @inlinable public static var offers: UInt64 { 2 }
     @inlinable public static var namespace: UInt64 { 3 }
+    @inlinable public static var principal: UInt64 { 15 }
 }
 
 /// Numbers of the fields of `google.protobuf.Any`.
@@ -161,6 +162,12 @@ public enum MapEntryField {
 /// Numbers of the fields of `temporal.api.common.v1.Payload.ExternalPayloadDetails`.
 public enum ExternalPayloadField {
     @inlinable public static var sizeBytes: UInt64 { 1 }
+}
+
+/// Numbers of the fields of `temporal.api.common.v1.Principal`.
+public enum PrincipalField {
+    @inlinable public static var type: UInt64 { 1 }
+    @inlinable public static var name: UInt64 { 2 }
 }
 
 /// Numbers of the fields of `temporal.api.common.v1.Header`.

@@ -21,6 +21,9 @@ public final class GRPCServer {
     public var authorize: ((Caller) -> GRPCStatus?)?
     private(set) var undecided: UndecidedCalls?
 
+    /// Makes the record of a call over gRPC (`RoutePolicy.isRecorded`).
+    package var makeRecord: ((Caller) -> (any CallRecord)?)?
+
     /// Gets the requests that are not gRPC, over HTTP/1.1 and HTTP/2. It answers or asks for the body before it returns.
     /// Nil: the server speaks gRPC only.
     package var serveHTTP: ((HTTPExchange) -> Void)?

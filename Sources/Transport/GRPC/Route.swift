@@ -17,6 +17,8 @@ package struct RoutePolicy {
     package var dismissal = Method.Dismissal.stays
     /// `GRPCServer.probeCallers` checks the connections that have carried such a call.
     package var isCallerProbed = false
+    /// Each call gets a `CallRecord`. Otherwise only those get one that are refused for their headers.
+    package var isRecorded = false
 
     package init() {}
 }

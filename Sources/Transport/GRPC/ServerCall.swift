@@ -30,6 +30,10 @@ public class ServerCall: HTTP2Stream {
     /// Sent with the status.
     public final var responseTrailers = Metadata()
     public final private(set) lazy var metadata = captured.decoded()
+    /// Nil once the call has ended.
+    package final var record: (any CallRecord)?
+    /// The authenticated caller as histories record it. The router sets it.
+    package final var principal: [UInt8] = []
 
     public final var path: String { route.path }
 
@@ -153,6 +157,7 @@ public class ServerCall: HTTP2Stream {
         let action = answer.finish()
         guard action != .ignore else { return }
         self.status = status
+        if record != nil { record.take()?.end(status.code) }
         route.metrics.ended(status.code, after: context.clock.now - startTime, isTimed: route.isUnary)
         switch action {
         case .trailersOnly: submitTrailersOnly()

@@ -152,6 +152,7 @@ final class ServerConnection: HTTP2Connection {
     private func begin<Call: ServerCall>(
         _ call: Call, _ streamID: Int32, _ isEnd: Bool, _ handler: (Call) -> Void
     ) {
+        if call.route.policy.isRecorded { call.record = server.makeRecord?(caller(of: call.route)) }
         add(call, id: streamID)
         charge(newCallByteCount, to: call)
         server.openCallCount += 1
@@ -175,6 +176,7 @@ final class ServerConnection: HTTP2Connection {
     }
 
     private func fail(_ streamID: Int32, _ isEnd: Bool, _ status: GRPCStatus) {
+        if let route = headers.pointee.route { server.makeRecord?(caller(of: route))?.end(status.code) }
         unsentRefusalCount += 1
         GRPCHeaders.submitTrailersOnly(
             status, Metadata(), Metadata(), to: self, streamID, isPeerDone: isEnd)

@@ -17,6 +17,7 @@ public final class UnaryCall: ServerCall {
     var undecided: UndecidedCalls?
 
     public func respond(_ bytes: [UInt8]) {
+        record?.didSucceed(answer: bytes)
         guard answer == .nothing, admit(messageByteCount: bytes.count), begin() else { return }
         queue(bytes)
         conclude(.ok)

@@ -26,6 +26,8 @@ package final class HTTPExchange {
     package var onCancel: (() -> Void)?
     /// Called when the server sends its clients away, if the method then fails (`Method.Dismissal`).
     package var onDismissal: ((GRPCStatus) -> Void)?
+    /// Nil once the exchange has ended.
+    package var record: (any CallRecord)?
 
     private let identity: TLSIdentity
     private let context: HTTP2Context
@@ -66,7 +68,7 @@ package final class HTTPExchange {
         carrier.startBody()
     }
 
-    /// - Parameter code: what the call counts as in the metrics of its method.
+    /// - Parameter code: what the call counts as in the metrics of its method, and in its record.
     package func respond(_ response: HTTPResponse, as code: GRPCCode = .ok) {
         guard let carrier else { return }
         var response = response
@@ -105,6 +107,7 @@ package final class HTTPExchange {
     }
 
     private func end(_ code: GRPCCode) {
+        record.take()?.end(code)
         route?.metrics.ended(code, after: context.clock.now - startTime, isTimed: true)
         (carrier, onBody, onCancel, onDismissal) = (nil, nil, nil, nil)
     }

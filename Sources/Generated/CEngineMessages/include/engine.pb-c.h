@@ -460,10 +460,14 @@ struct  Raftoral__Engine__TaskOffer
    * of the worker; empty: it has none
    */
   char *version;
+  /*
+   * of the worker, as events have it. From protocol level 8 on
+   */
+  ProtobufCBinaryData principal;
 };
 #define RAFTORAL__ENGINE__TASK_OFFER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__task_offer__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Raftoral__Engine__StartExecution
@@ -920,10 +924,14 @@ struct  Raftoral__Engine__BatchJob
    * why its next step has been put off
    */
   char *wait;
+  /*
+   * who has started it, as events have it
+   */
+  ProtobufCBinaryData principal;
 };
 #define RAFTORAL__ENGINE__BATCH_JOB__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_job__descriptor) \
-    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string }
+    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 /*

@@ -259,10 +259,14 @@ struct  Raftoral__ForwardedCall
    * counts from 1 how often it has been passed on; 0 from nodes of 0.2.0
    */
   uint32_t copy;
+  /*
+   * temporal.api.common.v1.Principal: the caller that the asking node has authenticated
+   */
+  ProtobufCBinaryData principal;
 };
 #define RAFTORAL__FORWARDED_CALL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__forwarded_call__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, 0, {0,NULL} }
 
 
 struct  Raftoral__ForwardedAnswer
@@ -793,10 +797,14 @@ struct  Raftoral__ExecutionInput
    * of the caller; empty: default. From protocol level 7 on
    */
   char *namespace_;
+  /*
+   * temporal.api.common.v1.Principal: the authenticated caller. From protocol level 8 on
+   */
+  ProtobufCBinaryData principal;
 };
 #define RAFTORAL__EXECUTION_INPUT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__execution_input__descriptor) \
-    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string }
+    , {0,NULL}, 0,NULL, (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 struct  Raftoral__WorkflowStart
@@ -829,10 +837,14 @@ struct  Raftoral__WorkflowStart
    * random; makes the run's UUID differ from those of other clusters. From protocol level 8 on
    */
   uint64_t seed;
+  /*
+   * as in ExecutionInput
+   */
+  ProtobufCBinaryData principal;
 };
 #define RAFTORAL__WORKFLOW_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__workflow_start__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0, {0,NULL} }
 
 
 struct  Raftoral__WorkflowEnd

@@ -157,6 +157,7 @@ struct  Temporal__Api__History__V1__HistoryEvent
   ProtobufCBinaryData user_metadata;
   size_t n_links;
   ProtobufCBinaryData *links;
+  ProtobufCBinaryData principal;
   Temporal__Api__History__V1__HistoryEvent__AttributesCase attributes_case;
   union {
     Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes *workflow_execution_started_event_attributes;
@@ -219,7 +220,7 @@ struct  Temporal__Api__History__V1__HistoryEvent
 };
 #define TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__history__v1__history_event__descriptor) \
-    , 0, NULL, TEMPORAL__API__ENUMS__V1__EVENT_TYPE__EVENT_TYPE_UNSPECIFIED, 0, 0, {0,NULL}, 0,NULL, TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES__NOT_SET, {0} }
+    , 0, NULL, TEMPORAL__API__ENUMS__V1__EVENT_TYPE__EVENT_TYPE_UNSPECIFIED, 0, 0, {0,NULL}, 0,NULL, {0,NULL}, TEMPORAL__API__HISTORY__V1__HISTORY_EVENT__ATTRIBUTES__NOT_SET, {0} }
 
 
 struct  Temporal__Api__History__V1__WorkflowExecutionStartedEventAttributes

@@ -6206,7 +6206,7 @@ const ProtobufCMessageDescriptor raftoral__roster__descriptor =
   (ProtobufCMessageInit) raftoral__roster__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__meet_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__meet_response__field_descriptors[7] =
 {
   {
     "node",
@@ -6280,9 +6280,22 @@ static const ProtobufCFieldDescriptor raftoral__meet_response__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_elected",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__MeetResponse, has_elected),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__meet_response__field_indices_by_name[] = {
   3,   /* field[3] = founder_count */
+  6,   /* field[6] = has_elected */
   5,   /* field[5] = is_caller_released */
   4,   /* field[4] = is_non_voter */
   2,   /* field[2] = member */
@@ -6292,7 +6305,7 @@ static const unsigned raftoral__meet_response__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__meet_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__meet_response__descriptor =
 {
@@ -6302,7 +6315,7 @@ const ProtobufCMessageDescriptor raftoral__meet_response__descriptor =
   "Raftoral__MeetResponse",
   "raftoral",
   sizeof(Raftoral__MeetResponse),
-  6,
+  7,
   raftoral__meet_response__field_descriptors,
   raftoral__meet_response__field_indices_by_name,
   1,  raftoral__meet_response__number_ranges,

@@ -935,14 +935,17 @@ public struct MeetResponse: WireMessage {
     public var isNonVoter: Bool
     /// The caller was removed, and every group works without it.
     public var isCallerReleased: Bool
+    /// A member knows that its cluster has had a leader.
+    public var hasElected: Bool
 
-    public init(node: Founder, roster: Roster, member: DiscoveryResponse? = nil, founderCount: UInt32 = 0, isNonVoter: Bool = false, isCallerReleased: Bool = false) {
+    public init(node: Founder, roster: Roster, member: DiscoveryResponse? = nil, founderCount: UInt32 = 0, isNonVoter: Bool = false, isCallerReleased: Bool = false, hasElected: Bool = false) {
         self.node = node
         self.roster = roster
         self.member = member
         self.founderCount = founderCount
         self.isNonVoter = isNonVoter
         self.isCallerReleased = isCallerReleased
+        self.hasElected = hasElected
     }
 }
 
@@ -966,10 +969,12 @@ extension MeetResponse: ProtobufMessage {
             member: try FieldReader.message(raw.pointee.member),
             founderCount: raw.pointee.founder_count,
             isNonVoter: raw.pointee.is_non_voter != 0,
-            isCallerReleased: raw.pointee.is_caller_released != 0)
+            isCallerReleased: raw.pointee.is_caller_released != 0,
+            hasElected: raw.pointee.has_elected != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.hasElected { writer.varint(7, self.hasElected ? 1 : 0) }
         if self.isCallerReleased { writer.varint(6, self.isCallerReleased ? 1 : 0) }
         if self.isNonVoter { writer.varint(5, self.isNonVoter ? 1 : 0) }
         if self.founderCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.founderCount)) }

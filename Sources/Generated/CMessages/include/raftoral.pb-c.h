@@ -643,10 +643,14 @@ struct  Raftoral__MeetResponse
    * the caller was removed, and every group works without it
    */
   protobuf_c_boolean is_caller_released;
+  /*
+   * a member knows that its cluster has had a leader
+   */
+  protobuf_c_boolean has_elected;
 };
 #define RAFTORAL__MEET_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__meet_response__descriptor) \
-    , NULL, NULL, NULL, 0, 0, 0 }
+    , NULL, NULL, NULL, 0, 0, 0, 0 }
 
 
 /*

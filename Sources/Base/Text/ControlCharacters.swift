@@ -21,7 +21,7 @@ extension String {
 
 extension Unicode.Scalar {
     /// Controls, and what changes the direction in which the rest of the line is read.
-    fileprivate var isObeyedByTerminals: Bool {
+    package var isObeyedByTerminals: Bool {
         switch value {
         case 0..<0x20, 0x7F..<0xA0, 0x2028...0x202E, 0x2066...0x2069: true
         default: false

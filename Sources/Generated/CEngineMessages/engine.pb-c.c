@@ -4417,7 +4417,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor =
   (ProtobufCMessageInit) raftoral__engine__task_token__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[6] =
 {
   {
     "queue",
@@ -4491,34 +4491,20 @@ static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "principal",
-    170,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__Engine__TaskOffer, principal),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned raftoral__engine__task_offer__field_indices_by_name[] = {
   1,   /* field[1] = for_activities */
   2,   /* field[2] = from_sticky_queue */
   3,   /* field[3] = identity */
-  6,   /* field[6] = principal */
   0,   /* field[0] = queue */
   4,   /* field[4] = request_id */
   5,   /* field[5] = version */
 };
-static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 60, 5 },
-  { 170, 6 },
-  { 0, 7 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
 {
@@ -4528,10 +4514,10 @@ const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
   "Raftoral__Engine__TaskOffer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__TaskOffer),
-  7,
+  6,
   raftoral__engine__task_offer__field_descriptors,
   raftoral__engine__task_offer__field_indices_by_name,
-  3,  raftoral__engine__task_offer__number_ranges,
+  2,  raftoral__engine__task_offer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__task_offer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -4961,7 +4961,7 @@ const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor =
   (ProtobufCMessageInit) raftoral__run_nexus_task_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[4] =
 {
   {
     "method",
@@ -5011,31 +5011,17 @@ static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "principal",
-    170,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_BYTES,
-    0,   /* quantifier_offset */
-    offsetof(Raftoral__ForwardedCall, principal),
-    NULL,
-    NULL,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned raftoral__forwarded_call__field_indices_by_name[] = {
   2,   /* field[2] = call_id */
   3,   /* field[3] = copy */
   0,   /* field[0] = method */
-  4,   /* field[4] = principal */
   1,   /* field[1] = request */
 };
-static const ProtobufCIntRange raftoral__forwarded_call__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__forwarded_call__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 170, 4 },
-  { 0, 5 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
 {
@@ -5045,10 +5031,10 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   "Raftoral__ForwardedCall",
   "raftoral",
   sizeof(Raftoral__ForwardedCall),
-  5,
+  4,
   raftoral__forwarded_call__field_descriptors,
   raftoral__forwarded_call__field_indices_by_name,
-  2,  raftoral__forwarded_call__number_ranges,
+  1,  raftoral__forwarded_call__number_ranges,
   (ProtobufCMessageInit) raftoral__forwarded_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -406,17 +406,14 @@ public struct TaskOffer: ComparedByEncoding {
     public var requestID: String
     /// Of the worker; empty: it has none.
     public var version: String
-    /// Of the worker, as events have it. From protocol level 8 on.
-    public var principal: [UInt8]
 
-    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", version: String = "", principal: [UInt8] = []) {
+    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", version: String = "") {
         self.queue = queue
         self.isForActivities = isForActivities
         self.isFromStickyQueue = isFromStickyQueue
         self.identity = identity
         self.requestID = requestID
         self.version = version
-        self.principal = principal
     }
 }
 
@@ -440,12 +437,10 @@ extension TaskOffer: ProtobufMessage {
             isFromStickyQueue: raw.pointee.from_sticky_queue != 0,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.TaskOffer.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.TaskOffer.request_id"),
-            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"),
-            principal: FieldReader.bytes(raw.pointee.principal))
+            version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"))
     }
 
     public func write(to writer: inout FieldWriter) {
-        if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if !self.version.isEmpty { writer.text(60, self.version) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if !self.identity.isEmpty { writer.text(4, self.identity) }

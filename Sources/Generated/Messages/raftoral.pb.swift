@@ -175,15 +175,12 @@ public struct ForwardedCall: WireMessage {
     public var callID: String
     /// Counts from 1 how often it has been passed on; 0 from nodes of 0.2.0.
     public var copy: UInt32
-    /// Temporal.api.common.v1.Principal: the caller that the asking node has authenticated.
-    public var principal: [UInt8]
 
-    public init(method: String = "", request: [UInt8] = [], callID: String = "", copy: UInt32 = 0, principal: [UInt8] = []) {
+    public init(method: String = "", request: [UInt8] = [], callID: String = "", copy: UInt32 = 0) {
         self.method = method
         self.request = request
         self.callID = callID
         self.copy = copy
-        self.principal = principal
     }
 }
 
@@ -205,12 +202,10 @@ extension ForwardedCall: ProtobufMessage {
             method: try FieldReader.text(raw.pointee.method, "raftoral.ForwardedCall.method"),
             request: FieldReader.bytes(raw.pointee.request),
             callID: try FieldReader.text(raw.pointee.call_id, "raftoral.ForwardedCall.call_id"),
-            copy: raw.pointee.copy,
-            principal: FieldReader.bytes(raw.pointee.principal))
+            copy: raw.pointee.copy)
     }
 
     public func write(to writer: inout FieldWriter) {
-        if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if self.copy != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.copy)) }
         if !self.callID.isEmpty { writer.text(3, self.callID) }
         if !self.request.isEmpty { writer.bytes(2, self.request) }

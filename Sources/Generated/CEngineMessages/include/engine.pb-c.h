@@ -460,14 +460,10 @@ struct  Raftoral__Engine__TaskOffer
    * of the worker; empty: it has none
    */
   char *version;
-  /*
-   * of the worker, as events have it. From protocol level 8 on
-   */
-  ProtobufCBinaryData principal;
 };
 #define RAFTORAL__ENGINE__TASK_OFFER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__task_offer__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL} }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__StartExecution

@@ -259,14 +259,10 @@ struct  Raftoral__ForwardedCall
    * counts from 1 how often it has been passed on; 0 from nodes of 0.2.0
    */
   uint32_t copy;
-  /*
-   * temporal.api.common.v1.Principal: the caller that the asking node has authenticated
-   */
-  ProtobufCBinaryData principal;
 };
 #define RAFTORAL__FORWARDED_CALL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__forwarded_call__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__ForwardedAnswer

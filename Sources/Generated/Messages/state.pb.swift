@@ -125,7 +125,7 @@ extension MembershipCommand {
         /// Up to which level it knows the protocol; 0 leaves what is known.
         public var protocolLevel: UInt32
         public var isNonVoter: Bool
-        /// The member has seen this successor of its own, so it runs and needs none.
+        /// Set by the leader: the member works, and this successor does not replace it.
         public var successorNodeID: NodeID
 
         public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0, isNonVoter: Bool = false, successorNodeID: NodeID = 0) {

@@ -105,7 +105,7 @@ struct  Raftoral__State__DirectorySetAddress
   uint32_t protocol_level;
   protobuf_c_boolean is_non_voter;
   /*
-   * the member has seen this successor of its own, so it runs and needs none
+   * set by the leader: the member works, and this successor does not replace it
    */
   uint64_t successor_node_id;
 };

@@ -62,7 +62,8 @@ package struct ClientFailure: Error {
             case .alreadyExists where status.message.hasPrefix("Namespace "):
                 "\n  • 'raftoral namespace update' changes it."
             case .alreadyExists: "\n  • Choose another id, or leave it out to get a generated one."
-            case .resourceExhausted: "\n  • The node is overloaded, or lacks space: try again later."
+            case .resourceExhausted:
+                "\n  • The node is overloaded, or lacks space, or a quota is reached: try again later."
             case .unauthenticated:
                 "\n  • Give a bearer token by --token-file or RAFTORAL_TOKEN, or a certificate by --tls-cert."
             case .permissionDenied: "\n  • The node's --access-file has the roles of callers."

@@ -26,6 +26,12 @@ package enum Console {
         }
     }
 
+    /// Asks the person at the terminal for a confirmation.
+    package static func asks(_ purpose: String) -> Bool {
+        out("Type yes \(purpose):")
+        return readLine() == "yes"
+    }
+
     /// Why a command failed. What users and workflows say may be in it.
     package static func fail(_ text: String) { error("✗ \(text.escapingControls(keeping: ["\n"]))") }
 

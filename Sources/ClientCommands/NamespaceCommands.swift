@@ -1,8 +1,10 @@
 import ArgumentParser
+import Glibc
+import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
-/// `raftoral namespace …`, by the calls of Temporal's API.
+/// `raftoral namespace …`, by the calls of Temporal's API. Quotas and usage have calls of their own.
 package struct NamespaceCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "namespace", abstract: "Create, show, change and delete namespaces.",
@@ -42,30 +44,38 @@ package struct NamespaceCommand: ParsableCommand {
         @Option(help: "How long ended runs stay: 30d, 12h or forever, for example.", transform: TimeSpan.argument)
         var retention = TimeSpan.forever
         @OptionGroup var details: Details
+        @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.RegisterNamespaceRequest(
                 namespace: target.name, description: details.description, ownerEmail: details.email,
                 workflowExecutionRetentionPeriod: .init(seconds: retention.seconds), data: details.pairs)
             try await client.write(request)
+            do throws(ClientFailure) { try await client.set(limits, of: target.name) } catch {
+                throw ClientFailure(
+                    "namespace \(target.name) is created, but may lack its limits: \(error.text)"
+                        + "\n  • 'raftoral namespace update' sets them.", error.exit)
+            }
             try await client.confirm(target.name, "is created")
         }
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Show a namespace.")
+        static let configuration = CommandConfiguration(abstract: "Show a namespace with its usage and limits.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let view = try await client.namespace(target.name)
+            var view = try await client.namespace(target.name)
+            view.usage = await client.usage(.init(namespace: target.name), "the usage").map(NamespaceUsageView.init)
             guard options.output == .table else { return Console.json(view) }
             Console.show("\(view.name), id \(view.id): \(view.state)")
             Console.show("retention \(view.retention)")
             if !view.description.isEmpty { Console.show("description \(view.description)") }
             if !view.email.isEmpty { Console.show("email \(view.email)") }
             for (key, value) in view.data.sorted(by: <) { Console.show("data \(key)=\(value)") }
+            view.usage?.show()
         }
     }
 
@@ -87,20 +97,27 @@ package struct NamespaceCommand: ParsableCommand {
 
     struct Update: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Change the retention or the details of a namespace.",
-            discussion: "A shorter retention deletes the runs that ended earlier. A longer one brings none back.")
+            abstract: "Change the retention, the details, the quotas or the limits of a namespace.",
+            discussion:
+                "A shorter retention deletes the runs that ended earlier: the command counts them, and asks on a terminal. A longer one brings none back."
+        )
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
         @Option(help: "How long ended runs stay: 30d, 12h or forever, for example.", transform: TimeSpan.argument)
         var retention: TimeSpan?
         @OptionGroup var details: Details
+        @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
+        @Flag(name: .shortAndLong, help: "Do not ask before a shorter retention deletes runs.") var yes = false
+
+        private var changesDetails: Bool {
+            retention != nil || !details.description.isEmpty || !details.email.isEmpty || !details.data.isEmpty
+        }
 
         func validate() throws {
-            guard retention == nil, details.description.isEmpty, details.email.isEmpty, details.data.isEmpty else {
-                return
-            }
-            throw ValidationError("Give what to change: --retention, --description, --email or --data.")
+            guard !changesDetails, limits.values.isEmpty else { return }
+            throw ValidationError(
+                "Give what to change: --retention, --description, --email, --data, or a limit such as --max-running.")
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -108,8 +125,33 @@ package struct NamespaceCommand: ParsableCommand {
                 namespace: target.name,
                 updateInfo: .init(description: details.description, ownerEmail: details.email, data: details.pairs),
                 config: retention.map { .init(workflowExecutionRetentionTtl: .init(seconds: $0.seconds)) })
-            try await client.write(request)
-            try await client.confirm(target.name, "is updated")
+            let expiredCount = try await confirmRetention(client)
+            // The limits need the higher role, so a refusal comes before any run is deleted.
+            try await client.set(limits, of: target.name)
+            do throws(ClientFailure) { if changesDetails { try await client.write(request) } } catch {
+                throw limits.values.isEmpty
+                    ? error : ClientFailure("only the limits are set: \(error.text)", error.exit)
+            }
+            try await client.confirm(target.name, "is updated", expiredCount: expiredCount)
+        }
+
+        /// Returns how many runs a shorter retention deletes. It is nil for another change, and if the node does not tell.
+        private func confirmRetention(_ client: ClusterClient) async throws(ClientFailure) -> Int64? {
+            guard let retention else { return nil }
+            let present = try await client.namespace(target.name).retentionSeconds ?? TimeSpan.forever.seconds
+            guard retention.seconds < present else { return nil }
+            let request = GetNamespaceUsageRequest(namespace: target.name, retentionSeconds: retention.seconds)
+            let count = await client.usage(request, "the number of expiring runs")?.expiringCount
+            // A script that redirects any stream has nobody to answer.
+            let isTerminal = [STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO].allSatisfy { isatty($0) != 0 }
+            guard count != 0, !yes, isTerminal, options.output == .table else { return count }
+            Console.show(
+                "A retention of \(retention) deletes \(count.map(endedRuns) ?? "all older runs") of namespace \(target.name) at once."
+            )
+            guard Console.asks("to delete them") else {
+                throw ClientFailure("namespace \(target.name) is unchanged: answer yes, or give --yes")
+            }
+            return count
         }
     }
 
@@ -155,17 +197,36 @@ extension ClusterClient {
         NamespaceView(try await call(Temporal.DescribeNamespaceRequest(namespace: name)))
     }
 
-    fileprivate func confirm(_ name: String, _ change: String) async throws(ClientFailure) {
-        let view = try await namespace(name)
-        report(view, "✓ namespace \(name) \(change); retention \(view.retention)")
+    fileprivate func confirm(_ name: String, _ change: String, expiredCount: Int64? = nil) async throws(ClientFailure) {
+        var view = try await namespace(name)
+        view.expiredRuns = expiredCount
+        let deletion = expiredCount.flatMap { $0 > 0 ? "; \(endedRuns($0)) deleted" : nil } ?? ""
+        report(view, "✓ namespace \(name) \(change); retention \(view.retention)\(deletion)")
+    }
+
+    fileprivate func set(_ limits: NamespaceLimitOptions, of name: String) async throws(ClientFailure) {
+        if !limits.values.isEmpty { try await write(SetNamespaceLimitsRequest(namespace: name, limits: limits.values)) }
+    }
+
+    /// Nodes of earlier releases lack the call, and some roles may not make it. The rest of the command works without it.
+    fileprivate func usage(_ request: GetNamespaceUsageRequest, _ subject: String) async -> GetNamespaceUsageResponse? {
+        do { return try await call(request) } catch {
+            Console.error("! \(subject) is not known: \(error.text.prefix { $0 != "\n" })".escapingControls())
+            return nil
+        }
     }
 }
+
+private func endedRuns(_ count: Int64) -> String { count == 1 ? "1 ended run" : "\(count) ended runs" }
 
 private struct NamespaceView: Encodable {
     var name, id, state, retention, description, email: String
     /// Nil: ended runs stay.
     var retentionSeconds: Int64?
     var data: [String: String]
+    var usage: NamespaceUsageView?
+    /// The runs that a shorter retention has deleted.
+    var expiredRuns: Int64?
 
     init(_ answer: Temporal.DescribeNamespaceResponse) {
         let info = answer.namespaceInfo ?? .init()

@@ -64,6 +64,10 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let forgetsPins = NodeInjectedBugs(rawValue: 1 << 30)
     /// Tasks that have ended stay in their queues, and use up their rates.
     public static let keepsDeadTasks = NodeInjectedBugs(rawValue: 1 << 22)
+    /// A quota also refuses the repetition of a start that has succeeded.
+    public static let checksQuotaFirst = NodeInjectedBugs(rawValue: 1 << 52)
+    /// Deleted runs still count for the stored bytes of their namespace.
+    public static let keepsDeletedBytes = NodeInjectedBugs(rawValue: 1 << 53)
     /// A schedule does not count the times that it skips.
     public static let forgetsSkippedTimes = NodeInjectedBugs(rawValue: 1 << 23)
     /// A full disk also refuses the commands that would free space.

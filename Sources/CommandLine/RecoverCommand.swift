@@ -60,9 +60,7 @@ extension ClusterCommand {
         }
 
         private func isConfirmed() -> Bool {
-            guard isatty(STDIN_FILENO) != 0 else { return false }
-            Console.out("Type yes to make the new cluster:")
-            return readLine() == "yes"
+            isatty(STDIN_FILENO) != 0 && Console.asks("to make the new cluster")
         }
     }
 }

@@ -108,6 +108,7 @@ public final class ExecutionMachine {
                 starts.begin(successor, after: run, &change)
             }
         }
+        run.keepLimits()
         let result = try body(run, &change)
         if rules.numbersChanges { run.state.transitionCount += 1 }
         if run.isRunning { run.endIfTooLong(&change) }
@@ -117,6 +118,8 @@ public final class ExecutionMachine {
     func didChange(_ run: Execution, _ change: inout Change) {
         run.visitParts(Parts.DidChange(engine: self), &change)
         cache.didChange(run)
+        run.namespace?.storedByteCount += Int64(run.history.byteCount - run.countedHistoryByteCount)
+        run.countedHistoryByteCount = run.history.byteCount
         (changedIndex, run.changedIndex) = (change.index, change.index)
         change.effects.append(.changed(run.id.index))
         noteDeadline(of: run)
@@ -285,6 +288,7 @@ public final class ExecutionMachine {
         let timeout = run.request.workflowRunTimeout.milliseconds
         run.state.expiresMilliseconds = shorter(
             state.chainExpiresMilliseconds, timeout == 0 ? 0 : state.firstTaskMilliseconds + timeout)
+        run.state.limitsBox = scope.runLimits.map { .limits($0) }
         if run.isSwiftWorkflow, rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
         insert(run)
         return run

@@ -27,6 +27,10 @@ public struct EngineInjectedBugs: Sendable {
     public var forgetsSignalsOfEarlierRuns = false
     /// A run whose worker pins it follows its target all the same.
     public var forgetsPins = false
+    /// A quota also refuses the repetition of a start that has succeeded.
+    public var checksQuotaFirst = false
+    /// Deleted runs still count for the stored bytes of their namespace.
+    public var keepsDeletedBytes = false
 
     public init() {}
 }

@@ -4,7 +4,7 @@ import RaftoralTemporalMessages
 /// The bounds of what clients and workers of Temporal's API send. Each check returns what is wrong, or nil. Where programs
 /// know Temporal's words for it, the text has them.
 public enum Validation {
-    /// An input, a result, a failure or a memo of Temporal's API.
+    /// An input, a result, a failure or a memo of Temporal's API, unless its namespace has another limit.
     public static let payloadByteCountMax = 2 << 20
     /// An id, a type, or the name of a queue, a signal or a marker.
     static let nameByteCountMax = 1_000
@@ -18,8 +18,13 @@ public enum Validation {
         if let reason { throw .invalid(reason) }
     }
 
-    public static func payload(_ byteCount: Int, _ field: String = "Blob data") -> String? {
-        byteCount > payloadByteCountMax ? "\(field) size exceeds limit." : nil
+    package static func payload(_ byteCount: Int, _ limits: RunLimits, _ field: String = "Blob data") -> String? {
+        byteCount > limits.payloadByteCount ? "\(field) size exceeds limit." : nil
+    }
+
+    /// Checks a payload whose limit a namespace can only lower.
+    package static func cappedPayload(_ byteCount: Int, _ limits: RunLimits, _ field: String) -> String? {
+        byteCount > limits.cappedPayloadByteCount ? "\(field) size exceeds limit." : nil
     }
 
     public static func name(_ text: String?, _ field: String) -> String? {
@@ -58,7 +63,7 @@ public enum Validation {
 
     // MARK: - Calls
 
-    public static func start(_ start: Temporal.StartWorkflowExecutionRequest) -> String? {
+    public static func start(_ start: Temporal.StartWorkflowExecutionRequest, _ limits: RunLimits) -> String? {
         if start.workflowID.isEmpty { return "WorkflowId is not set on request." }
         if start.workflowType?.name.isEmpty ?? true { return "WorkflowType is not set on request." }
         if start.taskQueue?.name.isEmpty ?? true { return "Missing TaskQueue." }
@@ -75,20 +80,22 @@ public enum Validation {
                 "Invalid WorkflowIDReusePolicy: WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE cannot be used together with "
                 + "WorkflowIdConflictPolicy WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING"
         }
-        return name(start.requestID, "RequestId") ?? priority(start.priority) ?? run(start, takesZones: true)
+        return name(start.requestID, "RequestId") ?? priority(start.priority) ?? run(start, limits, takesZones: true)
             ?? versioningOverride(start.versioningOverride)
             ?? callbacks(start.completionCallbacks, start.onConflictOptions)
             ?? event(start.byteCount + start.completionCallbacks.byteCount)
     }
 
-    public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest) -> String? {
+    public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest, _ limits: RunLimits) -> String? {
         if signal.signalName.isEmpty { return "SignalName is not set on request." }
         return name(signal.signalName, "SignalName") ?? name(signal.requestID, "RequestId")
-            ?? payload(signal.input.count) ?? event(signal.input.count + signal.header.count)
+            ?? payload(signal.input.count, limits) ?? event(signal.input.count + signal.header.count)
     }
 
     /// What holds for every new run: that of a start, a child, or continue-as-new.
-    private static func run(_ run: Temporal.StartWorkflowExecutionRequest, takesZones: Bool) -> String? {
+    private static func run(_ run: Temporal.StartWorkflowExecutionRequest, _ limits: RunLimits, takesZones: Bool)
+        -> String?
+    {
         // The length first: every node parses the schedule on its event loop, for each run.
         if let problem = name(run.cronSchedule, "CronSchedule") { return problem }
         // The fields are valid in any zone, or in none.
@@ -105,7 +112,7 @@ public enum Validation {
                 run.workflowRunTimeout, "WorkflowRunTimeout")
             ?? duration(run.workflowTaskTimeout, "WorkflowTaskTimeout")
         let waits = duration(run.workflowStartDelay, "WorkflowStartDelay") ?? policy(run.retryPolicy)
-        let sizes = payload(run.input.count) ?? payload(run.listedByteCount, "Memo")
+        let sizes = payload(run.input.count, limits) ?? cappedPayload(run.listedByteCount, limits, "Memo")
         return names ?? timeouts ?? waits ?? sizes
     }
 
@@ -146,13 +153,15 @@ public enum Validation {
     }
 
     /// What is wrong with the command, whatever the state of its run.
-    static func command(_ command: Temporal.Command, _ change: borrowing Change) -> CommandProblem? {
+    static func command(_ command: Temporal.Command, _ limits: RunLimits, _ change: borrowing Change) -> CommandProblem?
+    {
         let (takesZones, zones) = (change.rules.takesZones, change.zones)
         func run(_ request: Temporal.StartWorkflowExecutionRequest) -> String? {
-            Self.run(request, takesZones: takesZones) ?? zone(of: request.cronSchedule, among: zones)
+            Self.run(request, limits, takesZones: takesZones) ?? zone(of: request.cronSchedule, among: zones)
         }
         return switch command.attributes {
-        case .scheduleActivityTaskCommandAttributes(let asked): bad(.badScheduleActivityAttributes, activity(asked))
+        case .scheduleActivityTaskCommandAttributes(let asked):
+            bad(.badScheduleActivityAttributes, activity(asked, limits))
         case .startTimerCommandAttributes(let timer):
             bad(
                 .badStartTimerAttributes,
@@ -164,20 +173,21 @@ public enum Validation {
         case .signalExternalWorkflowExecutionCommandAttributes(let signal):
             bad(
                 .badSignalWorkflowExecutionAttributes,
-                name(signal.execution?.workflowID, "WorkflowId") ?? payload(signal.input.count))
+                name(signal.execution?.workflowID, "WorkflowId") ?? payload(signal.input.count, limits))
         case .recordMarkerCommandAttributes(let marker):
             bad(
                 .badRecordMarkerAttributes,
-                name(marker.markerName, "MarkerName") ?? payload(marker.details.values.reduce(0) { $0 + $1.count }))
+                name(marker.markerName, "MarkerName")
+                    ?? payload(marker.details.values.reduce(0) { $0 + $1.count }, limits))
         case .completeWorkflowExecutionCommandAttributes(let end):
-            bad(.badCompleteWorkflowExecutionAttributes, payload(end.result.count, "Result"))
+            bad(.badCompleteWorkflowExecutionAttributes, payload(end.result.count, limits, "Result"))
         case .failWorkflowExecutionCommandAttributes(let end):
-            bad(.badFailWorkflowExecutionAttributes, payload(end.failure.count, "Failure"))
+            bad(.badFailWorkflowExecutionAttributes, payload(end.failure.count, limits, "Failure"))
         default: nil
         }
     }
 
-    static func activity(_ asked: Temporal.ScheduleActivityTaskCommandAttributes) -> String? {
+    static func activity(_ asked: Temporal.ScheduleActivityTaskCommandAttributes, _ limits: RunLimits) -> String? {
         let names =
             name(asked.activityID, "ActivityId") ?? name(asked.activityType?.name, "ActivityType")
             ?? name(asked.taskQueue?.name, "TaskQueue")
@@ -188,7 +198,7 @@ public enum Validation {
             duration(asked.startToCloseTimeout, "StartToCloseTimeout")
             ?? duration(asked.heartbeatTimeout, "HeartbeatTimeout")
         if let reason = names ?? schedule ?? attempt { return reason }
-        return policy(asked.retryPolicy) ?? payload(asked.input.count)
+        return policy(asked.retryPolicy) ?? payload(asked.input.count, limits)
     }
 }
 

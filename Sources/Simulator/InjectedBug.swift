@@ -132,6 +132,8 @@ public struct InjectedBug: Sendable {
         scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
         scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),
         scenarioBug("pinned runs follow the current version", .forgetsPins, .versions),
+        scenarioBug("a quota refuses a repeated start", .checksQuotaFirst, .quotas),
+        scenarioBug("deleted runs count for a quota", .keepsDeletedBytes, .quotas),
         scenarioBug("dead tasks stay in their queues", .keepsDeadTasks, .rate),
         // The disk.
         bug("the disk lies about what is durable", [.powerLoss: 2, .allLosePower: 3]) { $0.bugs = .lyingDisk },

@@ -412,7 +412,10 @@ final class InvariantChecker: NodeObserver, @unchecked Sendable {
     func checkDerivedTables(of nodes: [Node], whole: Bool = false) {
         for node in nodes {
             do {
-                let problem = try node.observeStore { try DerivedTables.inconsistency(in: $0, whole: whole) }
+                let engine = node.observedExecutions(of: .firstWorkflows)
+                let problem = try node.observeStore {
+                    try DerivedTables.inconsistency(in: $0, whole: whole, engine: engine)
+                }
                 if let problem = problem ?? nil { fail(DerivedTables.rule, "node \(node.id): \(problem)") }
             } catch {
                 // A disk that fails at the moment says nothing about the state.

@@ -70,6 +70,7 @@ package final class EngineMachine: StateMachine {
         schema.migratedVersion = EngineTables.schemaVersionOfLevel7
         schema.migrate = { database throws(StorageError) in
             for feature in features { try feature.migrate(database, indexes: indexes, report: report) }
+            try UsageRows.recountIfStale(database, report: report)
         }
         return StateMachines(schema: schema) {
             EngineMachine(group: $0, features: features, limits: limits, injectedBugs: injectedBugs)
@@ -323,6 +324,8 @@ package final class EngineMachine: StateMachine {
         tables = EngineTables(storing: engine)
         engine.injectedBugs.appendsDuringTasks = injectedBugs.contains(.appendsDuringTasks)
         engine.injectedBugs.closesOverUnseenEvents = injectedBugs.contains(.closesOverUnseenEvents)
+        engine.injectedBugs.checksQuotaFirst = injectedBugs.contains(.checksQuotaFirst)
+        engine.injectedBugs.keepsDeletedBytes = injectedBugs.contains(.keepsDeletedBytes)
         engine.injectedBugs.forgetsPins = injectedBugs.contains(.forgetsPins)
         engine.injectedBugs.forgetsSignals = injectedBugs.contains(.forgetsSignals)
         engine.injectedBugs.forgetsSkippedTimes = injectedBugs.contains(.forgetsSkippedTimes)

@@ -14,6 +14,7 @@ package protocol NamespaceService {
 extension NamespaceService {
     /// If the namespace has just been deleted, this is a number that no run has.
     package var namespaceNumber: Namespace.Number { engine.namespaces[namespace]?.number ?? .max }
+    package var runLimits: RunLimits { engine.namespaces.limits(of: namespace) }
     package var node: NodeContext { workflows.node }
     package var engine: ExecutionMachine { workflows.engine }
     package var runs: Runs { workflows.runs }

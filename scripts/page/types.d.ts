@@ -241,6 +241,8 @@ interface ClusterReport extends Strings<"health" | "verdict" | "clusterId" | "an
   events?: Strings<"milliseconds" | "text">[];
 }
 
+type NamespaceUsage = Strings<"runningCount" | "runningQuota" | "storedByteCount" | "storedByteQuota" | "callsPerSecondQuota">;
+
 interface Overview
   extends Strings<"health" | "verdict" | "stuckCount" | "stuckQuery" | "nowMilliseconds" | "stateMilliseconds" | "role"> {
   cluster?: ClusterReport;
@@ -252,6 +254,7 @@ interface Overview
   waiting?: Strings<"reason" | "count" | "query">[];
   types?: TypeReport[];
   omittedTypeCount?: number;
+  usage?: NamespaceUsage;
   learnsAboutWorkers?: boolean;
   namespaces?: string[];
 }

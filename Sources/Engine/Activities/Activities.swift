@@ -156,7 +156,7 @@ package struct ActivityPart: RunPart {
     ) throws(ExecutionRejection) -> ExecutionResult {
         // A failure that is reported twice must not use up the next attempt.
         let index = try attemptIndex(end.target, change.rules, mayWait: end.outcome == .completed)
-        guard end.content.count <= Validation.payloadByteCountMax else {
+        guard end.content.count <= run.limits.payloadByteCount else {
             let failure: Temporal.Failure =
                 end.outcome == .failed && change.rules.recordsDetails
                 ? .tooLarge(end.content, isRetryable: false)
@@ -201,7 +201,7 @@ package struct ActivityPart: RunPart {
     private func fits(_ details: [UInt8], at index: Int, _ change: borrowing Change) -> Bool {
         let id = self[index].scheduledEventID
         let left = Validation.answerByteCountMax - run.history.slice(from: id, through: id).count
-        return details.count <= min(left, Validation.payloadByteCountMax)
+        return details.count <= min(left, Int(run.limits.payloadByteCount))
             && run.hasRoom(for: details.count - self[index].heartbeatDetails.count, change)
     }
 

@@ -134,7 +134,7 @@ extension ActivityPart {
         guard attributes.scheduleToCloseTimeout.milliseconds > 0 || attributes.startToCloseTimeout.milliseconds > 0
         else { throw .invalid("the activity needs a start-to-close or a schedule-to-close timeout") }
         if attributes.taskQueue?.name.isEmpty ?? true { throw .invalid("the activity needs a task queue") }
-        if let reason = Validation.activity(attributes) { throw .invalid(reason) }
+        if let reason = Validation.activity(attributes, run.limits) { throw .invalid(reason) }
         if change.rules.takesAllOptionPaths { try Validation.refuse(for: Validation.priority(asked.priority ?? [])) }
         attributes.fillTimeouts(runTimeout: timeoutMax(change.rules))
         attributes.retryPolicy = attributes.retryPolicy?.filled

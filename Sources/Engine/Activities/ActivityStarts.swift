@@ -91,17 +91,17 @@ extension Temporal.StartActivityExecutionRequest {
 }
 
 extension Validation {
-    public static func start(_ start: Temporal.StartActivityExecutionRequest) -> String? {
+    public static func start(_ start: Temporal.StartActivityExecutionRequest, _ limits: RunLimits) -> String? {
         if start.activityID.isEmpty { return "activityId is not set" }
         if start.activityType?.name.isEmpty ?? true { return "activityType is not set" }
         if start.taskQueue?.name.isEmpty ?? true { return "taskQueue is not set" }
-        if let reason = activity(start.command) ?? duration(start.startDelay, "StartDelay") { return reason }
+        if let reason = activity(start.command, limits) ?? duration(start.startDelay, "StartDelay") { return reason }
         if start.scheduleToCloseTimeout.milliseconds == 0, start.startToCloseTimeout.milliseconds == 0 {
             return "a valid StartToCloseTimeout or ScheduleToCloseTimeout must be set on the activity"
         }
         if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }
         if case .unrecognized = start.idConflictPolicy { return "id_conflict_policy has an unknown value" }
-        return priority(start.priority) ?? payload(start.input.count) ?? callbacks(
+        return priority(start.priority) ?? payload(start.input.count, limits) ?? callbacks(
             start.completionCallbacks, start.onConflictOptions)
             ?? event(start.input.count + start.header.count + start.userMetadata.count)
     }
@@ -123,6 +123,7 @@ extension ExecutionCommand.StartStandaloneActivity: RulesLevelCommand {
         {
             return .started(last.id.index, runID: last.state.runID, isNew: false)
         }
+        try engine.scope.requireQuota()
         try engine.requireCapacity(change)
         var attributes = request.searchAttributes
         attributes?.clean(engine.searchAttributes, engine.rules)

@@ -21,6 +21,7 @@ package struct StoredExecution: Sendable {
 /// What a store knows of all its runs together.
 package struct StoredTotals {
     package var runningCounts: [Namespace.Number: Int] = [:]
+    package var byteCounts: [Namespace.Number: Int64] = [:]
     package var endedCounts: [WorkflowStatus: Int] = [:]
     package var oldestEnds: [Namespace.Number: Int64?] = [:]
     package var owners: [(run: LogIndex, owner: RunOwner)] = []
@@ -109,6 +110,7 @@ extension ExecutionMachine {
             namespace.runningCount = count
             runningCount += count
         }
+        for (number, count) in totals.byteCounts { namespaces[number: number]?.storedByteCount = count }
         (endedCounts, firstUncachedDeadline) = (totals.endedCounts, totals.firstDeadline)
         namespaces.didPurge(leaving: totals.oldestEnds, at: .max)
         for (number, slot, isOfRuns, count) in totals.slots {
@@ -170,7 +172,7 @@ extension Execution {
     package convenience init(of state: ExecutionState, id: RunID, eventCount: Int64, historyByteCount: Int) {
         self.init(id: id, state: state)
         history = EventLog(count: eventCount, byteCount: historyByteCount)
-        storedEventCount = eventCount
+        (storedEventCount, countedHistoryByteCount) = (eventCount, historyByteCount)
     }
 
     /// A run with its whole history. Throws when no run can be so.
@@ -182,7 +184,7 @@ extension Execution {
         }
         self.init(of: state, id: id, eventCount: piece.lastID, historyByteCount: bytes.count)
         try load([piece])
-        if !isStored { storedEventCount = 0 }
+        if !isStored { (storedEventCount, countedHistoryByteCount) = (0, 0) }
     }
 
     /// Gives a run that comes from a store its events: at least those that it needs, and all if it is a Swift run.

@@ -15,26 +15,25 @@ package enum RunLimit: String, CaseIterable, Sendable {
 extension ExecutionState {
     /// The kind of messages of which it may get no further one.
     package var reachedMessageLimit: RunLimit? {
-        ownSignalCount >= SignalPart.signalCountMax
-            ? .signals : updateCount >= UpdatePart.updateCountMax ? .updates : nil
+        ownSignalCount >= limits.signalCount
+            ? .signals : updateCount >= limits.updateCount ? .updates : nil
     }
 
     /// The limit that the run approaches or has reached; of several, one that ends it.
     /// - Parameter count: of its events, or of the checkpoints of a Swift workflow.
     package func nearLimit(count: Int64, historyByteCount: Int, _ limits: WorkflowLimits) -> RunLimit? {
         guard status == .running else { return nil }
-        let isSwiftWorkflow = function != nil
+        let (isSwiftWorkflow, own) = (function != nil, self.limits)
         if RunLimit.isNear(
-            historyByteCount, isSwiftWorkflow ? limits.historyByteCountPerRunMax : Execution.historyByteCountMax)
+            historyByteCount, isSwiftWorkflow ? limits.historyByteCountPerRunMax : Int(own.historyByteCount))
         {
             return .bytes
         }
-        if RunLimit.isNear(Int(count), isSwiftWorkflow ? limits.checkpointCountPerRunMax : Int(Execution.eventCountMax))
-        {
+        if RunLimit.isNear(Int(count), isSwiftWorkflow ? limits.checkpointCountPerRunMax : Int(own.eventCount)) {
             return isSwiftWorkflow ? .checkpoints : .events
         }
-        if RunLimit.isNear(ownSignalCount, SignalPart.signalCountMax) { return .signals }
-        return RunLimit.isNear(updateCount, UpdatePart.updateCountMax) ? .updates : nil
+        if RunLimit.isNear(ownSignalCount, Int(own.signalCount)) { return .signals }
+        return RunLimit.isNear(updateCount, Int(own.updateCount)) ? .updates : nil
     }
 }
 

@@ -68,6 +68,7 @@ extension ExecutionCommand {
         case .batchStep(let command): type(of: command).requiredLevel
         case .endBatch(let command): type(of: command).requiredLevel
         case .reportTrouble(let command): type(of: command).requiredLevel
+        case .limitNamespace(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -133,6 +134,7 @@ extension ExecutionCommand {
         case .batchStep(let command): command.runTarget
         case .endBatch(let command): command.runTarget
         case .reportTrouble(let command): command.runTarget
+        case .limitNamespace(let command): command.runTarget
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -198,6 +200,7 @@ extension ExecutionCommand {
         case .batchStep(let command): command.receivers(from: run)
         case .endBatch(let command): command.receivers(from: run)
         case .reportTrouble(let command): command.receivers(from: run)
+        case .limitNamespace(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -263,6 +266,7 @@ extension ExecutionCommand {
         case .batchStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .endBatch(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .reportTrouble(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .limitNamespace(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -328,6 +332,7 @@ extension ExecutionCommand {
         case .batchStep(let command): command.expectedTasks
         case .endBatch(let command): command.expectedTasks
         case .reportTrouble(let command): command.expectedTasks
+        case .limitNamespace(let command): command.expectedTasks
         }
     }
     package var isStoredAtOnce: Bool {
@@ -393,6 +398,7 @@ extension ExecutionCommand {
         case .batchStep(let command): command.isStoredAtOnce
         case .endBatch(let command): command.isStoredAtOnce
         case .reportTrouble(let command): command.isStoredAtOnce
+        case .limitNamespace(let command): command.isStoredAtOnce
         }
     }
     package var freesSpace: Bool {
@@ -458,6 +464,7 @@ extension ExecutionCommand {
         case .batchStep(let command): command.freesSpace
         case .endBatch(let command): command.freesSpace
         case .reportTrouble(let command): command.freesSpace
+        case .limitNamespace(let command): command.freesSpace
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -523,6 +530,7 @@ extension ExecutionCommand {
         case .batchStep(let command): try command.apply(in: engine, &change)
         case .endBatch(let command): try command.apply(in: engine, &change)
         case .reportTrouble(let command): try command.apply(in: engine, &change)
+        case .limitNamespace(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, outcome: ScheduleOutcome? = nil) -> Self {
@@ -707,5 +715,8 @@ extension ExecutionCommand {
     }
     @inlinable package static func reportTrouble(run: LogIndex = 0, epoch: Epoch = 0, trouble: Trouble? = nil, position: UInt32 = 0) -> Self {
         .reportTrouble(.init(run: run, epoch: epoch, trouble: trouble, position: position))
+    }
+    @inlinable package static func limitNamespace(limits: [String: Int64] = [:], storedByteCount: Int64 = 0) -> Self {
+        .limitNamespace(.init(limits: limits, storedByteCount: storedByteCount))
     }
 }

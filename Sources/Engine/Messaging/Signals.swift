@@ -82,8 +82,8 @@ package struct SignalPart: RunPart {
     }
 
     private func requireRoomForSignalID(_ change: borrowing Change) throws(ExecutionRejection) {
-        guard run.state.ownSignalCount < Self.signalCountMax else {
-            throw .invalid("the workflow has got \(Self.signalCountMax) signals, which is all that it may get")
+        guard run.state.ownSignalCount < run.limits.signalCount else {
+            throw .invalid("the workflow has got \(run.limits.signalCount) signals, which is all that it may get")
         }
         var isFull: Bool {
             run.signalMemory.idByteCount + 60 * run.state.signalRequestIDs.count > Self.signalIDByteCountMax

@@ -18,6 +18,14 @@ public final class Namespace {
     package internal(set) var deployments: Deployments?
     /// Cached size of `record.queues`.
     var settingsByteCount = 0
+    /// The size of the histories in this node's store and cache. It is not replicated.
+    package internal(set) var storedByteCount: Int64 = 0
+
+    // These are cached from `record.limits`. A quota of 0 is none, and nil stands for the default limits.
+    package fileprivate(set) var callsPerSecondMax = 0
+    fileprivate(set) var runningCountMax = 0
+    fileprivate(set) var storedByteCountMax: Int64 = 0
+    package fileprivate(set) var runLimits: RunLimits?
 
     init(_ record: NamespaceRecord) { self.record = record }
 
@@ -56,6 +64,8 @@ public final class Namespaces {
     package var mayBeCounting = true
     /// The earliest time at which a namespace has runs to delete.
     package private(set) var purgeMilliseconds: Int64?
+    /// The namespaces for which an admin has set a quota or a limit, in the order of their numbers.
+    package private(set) var limited: [Namespace] = []
 
     init() { insert(standard) }
 
@@ -80,6 +90,18 @@ public final class Namespaces {
         for namespace in byNumber.values {
             namespace.settingsByteCount = namespace.record.queues.reduce(0) { $0 + $1.encoded().count }
         }
+        for namespace in all where !namespace.record.limits.isEmpty { didSetLimits(of: namespace) }
+    }
+
+    func didSetLimits(of namespace: Namespace) {
+        let (record, limits) = (namespace.record, RunLimits(of: namespace.record))
+        namespace.callsPerSecondMax = Int(record[.callsPerSecond])
+        namespace.runningCountMax = Int(record[.running])
+        namespace.storedByteCountMax = record[.storedBytes]
+        namespace.runLimits = limits == RunLimits.standard ? nil : limits
+        let place = limited.partitioningIndex { $0.number >= record.number }
+        if place < limited.count, limited[place] === namespace { limited.remove(at: place) }
+        if !record.limits.isEmpty { limited.insert(namespace, at: place) }
     }
 
     func register(_ record: NamespaceRecord) throws(ExecutionRejection) {
@@ -90,7 +112,7 @@ public final class Namespaces {
         }
         var record = try Self.checked(record)
         highestNumber += 1
-        (record.number, record.queues) = (highestNumber, [])
+        (record.number, record.queues, record.limits) = (highestNumber, [], [:])
         insert(Namespace(record))
         changed.insert(record.number)
     }
@@ -126,6 +148,7 @@ public final class Namespaces {
 
     func remove(_ namespace: Namespace) {
         namespace.isDeleted = true
+        limited.removeAll { $0 === namespace }
         (byName[UTF8Key(namespace.name)], byNumber[namespace.number]) = (nil, nil)
         changed.insert(namespace.number)
         schedulePurge()

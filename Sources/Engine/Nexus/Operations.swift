@@ -46,7 +46,7 @@ package struct OperationPart: RunPart {
             switch command.attributes {
             case .scheduleNexusOperationCommandAttributes(let asked):
                 let isSystem = asked.endpoint == SystemEndpoint.name
-                let invalid = Validation.operation(asked, needsNames: !change.rules.takesUnnamedOperations)
+                let invalid = Validation.operation(asked, run.limits, needsNames: !change.rules.takesUnnamedOperations)
                 if let reason = invalid ?? (isSystem ? SystemEndpoint.problem(in: asked) : nil) {
                     return CommandProblem(.badScheduleNexusOperationAttributes, reason)
                 }
@@ -219,7 +219,9 @@ extension Validation {
     /// The node sets these, or they would change where a request or its completion goes.
     private static let reservedHeaders = ["request-timeout", NexusEndpoints.callbackTokenHeader]
 
-    package static func operation(_ asked: Temporal.ScheduleNexusOperationCommandAttributes, needsNames: Bool = true)
+    package static func operation(
+        _ asked: Temporal.ScheduleNexusOperationCommandAttributes, _ limits: RunLimits, needsNames: Bool = true
+    )
         -> String?
     {
         if needsNames, asked.service.isEmpty || asked.operation.isEmpty {
@@ -234,6 +236,6 @@ extension Validation {
             duration(asked.scheduleToCloseTimeout, "ScheduleToCloseTimeout")
             ?? duration(asked.scheduleToStartTimeout, "ScheduleToStartTimeout")
             ?? duration(asked.startToCloseTimeout, "StartToCloseTimeout")
-        return timeouts ?? payload(asked.input.count, "Input")
+        return timeouts ?? cappedPayload(asked.input.count, limits, "Input")
     }
 }

@@ -95,12 +95,12 @@ extension Temporal.StartNexusOperationExecutionRequest {
 }
 
 extension Validation {
-    public static func start(_ start: Temporal.StartNexusOperationExecutionRequest) -> String? {
+    public static func start(_ start: Temporal.StartNexusOperationExecutionRequest, _ limits: RunLimits) -> String? {
         if start.operationID.isEmpty { return "operation_id is required" }
         if start.endpoint.isEmpty { return "endpoint is required" }
         if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }
         if case .unrecognized = start.idConflictPolicy { return "id_conflict_policy has an unknown value" }
-        return operation(start.command) ?? event(start.input.count + start.userMetadata.count)
+        return operation(start.command, limits) ?? event(start.input.count + start.userMetadata.count)
     }
 }
 
@@ -125,6 +125,7 @@ extension ExecutionCommand.StartStandaloneOperation: RulesLevelCommand {
         guard engine.endpoints[name: request.endpoint] != nil else {
             throw .notFound("could not find Nexus endpoint by name: \(request.endpoint)")
         }
+        try engine.scope.requireQuota()
         try engine.requireCapacity(change)
         var attributes = request.searchAttributes
         attributes?.clean(engine.searchAttributes, engine.rules)

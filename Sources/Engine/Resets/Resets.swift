@@ -28,6 +28,8 @@ struct Resets {
                 "event \(request.workflowTaskFinishEventID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
             )
         }
+        // A running workflow may need its reset to finish.
+        if newest?.isRunning != true { try engine.scope.requireQuota() }
         try engine.requireCapacity(replacing: newest?.isRunning == true ? 1 : 0, change)
         let children = findChildren(of: base, for: reset, in: engine.scope, engine.lookUp)
         if let lost = children.lost { throw .resultUnknown(ofChild: lost) }
@@ -59,6 +61,7 @@ struct Resets {
         let run = engine.insert(restored, change)
         run.history = base.history.prefix(through: finishID - 1)
         ExternalPayloads(run: run).count(inheritedFrom: base)
+        run.state.limitsBox = base.state.limitsBox
         run.state.hasCorrectedChain = base.state.hasCorrectedChain
         engine.scheduler?.didResume(run, at: change.now)
         return engine.update(run, &change) { run, change in
@@ -178,7 +181,8 @@ struct Resets {
             count += Int64(run.state.bufferedEvents.count)
             byteCount += run.bufferedByteCount
         }
-        guard count >= Execution.eventCountMax || byteCount >= Execution.historyByteCountMax else { return }
+        let limits = chain[0].limits
+        guard count >= limits.eventCount || byteCount >= limits.historyByteCount else { return }
         throw .precondition(
             "the new run of workflow '\(chain[0].request.workflowID)' would begin with \(count) events of \(byteCount) bytes, "
                 + "more than a history may have: reset a later run, or exclude signals or updates")

@@ -24,6 +24,8 @@ public final class Execution {
     var knownDeadline: Int64?
     /// The number of events that the store has, or has been given.
     var storedEventCount: Int64 = 0
+    /// The part of the history that `Namespace.storedByteCount` includes.
+    var countedHistoryByteCount = 0
     var cached = RunCache.Entry()
     /// The last entry that has changed the run since it came into memory.
     var changedIndex: LogIndex = 0
@@ -274,13 +276,14 @@ public final class Execution {
     static let bufferedByteCountMax = 2 << 20
 
     func endIfTooLong(_ change: inout Change) {
+        let limits = state.limits
         // Functions have limits for what they record. Only signals of other workflows can go far beyond them.
         let isTooLong =
             isSwiftWorkflow
             ? history.byteCount >= 2 * change.limits.historyByteCountPerRunMax
-            : history.count >= Self.eventCountMax || history.byteCount >= Self.historyByteCountMax
+            : history.count >= limits.eventCount || history.byteCount >= limits.historyByteCount
         guard isTooLong else { return }
-        let exceeded = isSwiftWorkflow || history.byteCount >= Self.historyByteCountMax ? "size" : "count"
+        let exceeded = isSwiftWorkflow || history.byteCount >= limits.historyByteCount ? "size" : "count"
         let reason = "Workflow history \(change.rules.fillsAllFields ? exceeded : "size / count") exceeds limit."
         terminate(because: reason, &change)
     }

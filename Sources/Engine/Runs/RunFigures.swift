@@ -33,6 +33,7 @@ extension Execution {
         loaded.refreshByteCount()
         loaded.reduceParts((), Parts.Fetch())
         return difference("the size", byteCount, loaded.byteCount)
+            ?? difference("the counted history", countedHistoryByteCount, history.byteCount)
             ?? difference("the deadline", knownDeadline, loaded.wakeMilliseconds)
             ?? difference("the slot", slot.charged, loaded.slot.charged)
             ?? difference("the version", version.counted, loaded.version.counted)

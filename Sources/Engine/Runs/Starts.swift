@@ -22,7 +22,9 @@ package struct RunStarts {
         if let reason = Validation.zone(of: request.cronSchedule, among: engine.zones) { throw .invalid(reason) }
         // A bad override is refused before a running workflow is terminated for the start.
         if !request.versioningOverride.isEmpty { _ = try engine.versioning(for: start) }
+        if change.injectedBugs.checksQuotaFirst { try engine.scope.requireQuota() }
         let last = engine.lookUp(workflowID: request.workflowID)
+        let isReplacement = last?.isRunning == true
         if let last {
             // Whatever is said about the id: who asks again for an update gets its outcome.
             if let updateID = start.update?.request?.meta?.updateID, last.updates.knows(updateID, engine.rules) {
@@ -64,7 +66,10 @@ package struct RunStarts {
             throw .invalid("log entry \(change.index) has started a run already")
         }
         // A child is never refused: its parent could not end without it.
-        if start.parent == nil { try engine.requireCapacity(change) }
+        if start.parent == nil {
+            try engine.scope.requireQuota(isReplacement: isReplacement)
+            try engine.requireCapacity(change)
+        }
         try start.requireRoomForUpdate(change)
         return try begin(start, &change)
     }
@@ -102,6 +107,7 @@ package struct RunStarts {
         _ run: Execution, _ start: ExecutionCommand.Start, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult? {
         if start.request.terminatesExisting {
+            if start.parent == nil { try engine.scope.requireQuota(isReplacement: true) }
             try engine.requireCapacity(replacing: 1, change)
             try start.requireRoomForUpdate(change)
             engine.update(run, &change) { $0.terminate(because: "TerminateIfRunning WorkflowIdReusePolicy", &$1) }

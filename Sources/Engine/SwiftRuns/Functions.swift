@@ -93,6 +93,7 @@ struct SwiftCommands {
         }
         if let last = engine.lookUp(workflowID: start.workflowID), last.isRunning { throw .alreadyExists(last.id) }
         if let other = engine.formerRuns?.runningRun(workflowID: start.workflowID) { throw .alreadyExists(other) }
+        if let reason = engine.scope.refusalOfStart() { throw .quotaReached(reason) }
         try limits.require(.runningCount, engine.runningCount + 1, max: limits.runningCountMax)
         // Runs in flight keep the last eighth to come to their ends in.
         if !engine.rules.readsStore {

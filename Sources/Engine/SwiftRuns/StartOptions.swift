@@ -18,6 +18,7 @@ extension SwiftCommands {
             switch (error, last) {
             case (.alreadyStarted, let last?): throw .alreadyExists(last)
             case (.alreadyEnded, let last?): throw .alreadyEnded(last)
+            case (.exhausted(let reason), _) where engine.scope.reachedQuota() != nil: throw .quotaReached(reason)
             case (.exhausted, _):
                 throw .limitExceeded(.runningCount, value: engine.runningCount + 1, max: change.limits.runningCountMax)
             case (.invalid(let reason), _): throw .invalid(reason)
@@ -75,7 +76,7 @@ extension Temporal.StartWorkflowExecutionRequest {
         // The input has the limit of Swift workflows.
         var checked = self
         checked.input = []
-        if let reason = Validation.start(checked) { throw .invalid(reason) }
+        if let reason = Validation.start(checked, .standard) { throw .invalid(reason) }
     }
 }
 

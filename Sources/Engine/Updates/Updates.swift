@@ -54,14 +54,14 @@ package struct UpdatePart: RunPart {
         }
         // Updates that a Swift workflow does not ask for must not keep out the one that it waits for.
         guard
-            all.count(where: { $0.completedEventID == 0 }) < Self.openUpdateCountMax
+            all.count(where: { $0.completedEventID == 0 }) < run.limits.openUpdateCount
                 || run.function?.waits(forUpdate: FunctionUpdate(request.encoded()).name) == true
         else {
             throw .exhausted(
-                "limit on number of concurrent in-flight updates has been reached (\(Self.openUpdateCountMax))")
+                "limit on number of concurrent in-flight updates has been reached (\(run.limits.openUpdateCount))")
         }
-        guard all.count < Self.updateCountMax else {
-            throw .precondition("limit on number of total updates has been reached (\(Self.updateCountMax))")
+        guard all.count < run.limits.updateCount else {
+            throw .precondition("limit on number of total updates has been reached (\(run.limits.updateCount))")
         }
         // The waiting updates travel with the first event, at least.
         let waiting = request.byteCount + waitingByteCount

@@ -57,7 +57,7 @@ extension WorkerCommands {
             }
             // Swift workflows have limits of their own.
             if !run.isSwiftWorkflow,
-                let problem = Validation.command(command, change) ?? boundProblem(in: command, change)
+                let problem = Validation.command(command, run.limits, change) ?? boundProblem(in: command, change)
             {
                 return problem
             }
@@ -161,6 +161,7 @@ extension WorkerCommands {
         {
             return CommandProblem(.badSearchAttributes, reason)
         }
-        return Validation.bad(.badModifyWorkflowPropertiesAttributes, Validation.payload(after.listedByteCount, "Memo"))
+        return Validation.bad(
+            .badModifyWorkflowPropertiesAttributes, Validation.cappedPayload(after.listedByteCount, run.limits, "Memo"))
     }
 }

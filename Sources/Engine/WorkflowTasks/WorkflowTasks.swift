@@ -154,8 +154,7 @@ package struct WorkflowTaskPart: RunPart {
         task.identity = identity
         task.requestID = requestID
         task.historyByteCount = Int64(run.history.byteCount)
-        task.suggestsContinueAsNew =
-            run.history.count >= Self.suggestedEventCountMax || run.history.byteCount >= Self.suggestedByteCountMax
+        task.suggestsContinueAsNew = hasManyEvents || hasManyBytes
         if task.suggestsContinueAsNew || !run.updates.all.isEmpty, change.rules.fillsAllFields {
             task.reasonsToContinue = reasonsToContinue
             task.suggestsContinueAsNew = !task.reasonsToContinue.isEmpty
@@ -169,14 +168,24 @@ package struct WorkflowTaskPart: RunPart {
     private static var suggestedEventCountMax: Int64 { 4_096 }
     /// The size of a history from which workers get the suggestion to continue as new.
     private static var suggestedByteCountMax: Int { 4 << 20 }
-    /// Updates of a run from which workers get the suggestion to continue as new.
-    private static var suggestedUpdateCountMax: Int { 1_800 }
+    /// The part of its limit of updates from which a run gets the suggestion to continue as new.
+    private static var suggestedUpdatePercentMin: Int64 { 90 }
+
+    // The suggestion has to come before a low limit of the namespace ends the run.
+    private var hasManyEvents: Bool {
+        run.history.count >= min(Self.suggestedEventCountMax, run.state.limits.eventCount / 2)
+    }
+    private var hasManyBytes: Bool {
+        run.history.byteCount >= min(Self.suggestedByteCountMax, Int(run.state.limits.historyByteCount / 2))
+    }
 
     private var reasonsToContinue: [Temporal.SuggestContinueAsNewReason] {
         var reasons: [Temporal.SuggestContinueAsNewReason] = []
-        if run.history.byteCount >= Self.suggestedByteCountMax { reasons.append(.historySizeTooLarge) }
-        if run.history.count >= Self.suggestedEventCountMax { reasons.append(.tooManyHistoryEvents) }
-        if run.updates.all.count >= Self.suggestedUpdateCountMax { reasons.append(.tooManyUpdates) }
+        if hasManyBytes { reasons.append(.historySizeTooLarge) }
+        if hasManyEvents { reasons.append(.tooManyHistoryEvents) }
+        if Int64(run.updates.all.count) * 100 >= run.limits.updateCount * Self.suggestedUpdatePercentMin {
+            reasons.append(.tooManyUpdates)
+        }
         return reasons
     }
 

@@ -32,7 +32,9 @@ package struct ActivityCalls: FeatureCalls {
     }
 
     private func start(_ call: any ServiceCall, _ asked: Temporal.StartActivityExecutionRequest) {
-        guard call.accept(unless: Validation.start(asked) ?? workflows.problem(in: asked.completionCallbacks)) else {
+        let limits = workflows.engine.namespaces.limits(of: asked.namespaceName)
+        guard call.accept(unless: Validation.start(asked, limits) ?? workflows.problem(in: asked.completionCallbacks))
+        else {
             return
         }
         let (namespace, id) = (asked.namespaceName, asked.activityID)

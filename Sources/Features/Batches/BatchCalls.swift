@@ -21,7 +21,8 @@ struct BatchCalls {
 
     func startBatchOperation(_ call: any ServiceCall, _ asked: Temporal.StartBatchOperationRequest) {
         let (name, bytes) = (asked.namespaceName, asked.encoded())
-        guard call.accept(unless: asked.problem(byteCount: bytes.count)) else { return }
+        let limits = workflows.engine.namespaces.limits(of: name)
+        guard call.accept(unless: asked.problem(byteCount: bytes.count, limits)) else { return }
         var request = asked
         var known: Set<[UInt8]> = []
         request.executions += request.targetExecutions.map { .init(workflowID: $0.businessID, runID: $0.runID) }
@@ -119,7 +120,7 @@ extension Temporal.StartBatchOperationRequest {
     var runKind: RunKind { operation?.runKind ?? .workflow }
     fileprivate var executionType: Temporal.ExecutionType { runKind == .activity ? .activity : .workflow }
 
-    fileprivate func problem(byteCount: Int) -> String? {
+    fileprivate func problem(byteCount: Int, _ limits: RunLimits) -> String? {
         guard let operation else { return "Batch operation is not set on request." }
         if jobID.isEmpty || reason.isEmpty { return "\(jobID.isEmpty ? "JobId" : "Reason") is not set on request." }
         if visibilityQuery.allSatisfy(\.isWhitespace) == (executions.isEmpty && targetExecutions.isEmpty) {
@@ -137,6 +138,6 @@ extension Temporal.StartBatchOperationRequest {
             return "the request has \(byteCount) bytes, and a batch job may have \(BatchCalls.requestByteCountMax): "
                 + "use a filter, or several jobs"
         }
-        return operation.problem
+        return operation.problem(limits)
     }
 }

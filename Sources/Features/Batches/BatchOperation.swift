@@ -54,11 +54,11 @@ extension BatchOperation {
     /// A filter finds ended runs only for these.
     var takesEndedRuns: Bool { type == .deleteWorkflow || type == .resetWorkflow || type == .deleteActivity }
 
-    var problem: String? {
+    func problem(_ limits: RunLimits) -> String? {
         let needsActivities = "the batch job needs a type of activities, or match_all"
         switch self {
         case .signalOperation(let asked):
-            return Validation.signal(.init(signalName: asked.signal, input: asked.input, header: asked.header))
+            return Validation.signal(.init(signalName: asked.signal, input: asked.input, header: asked.header), limits)
         case .resetOperation(let asked):
             return asked.target == nil
                 ? "the batch job needs the workflow task or the build to reset to"

@@ -36,6 +36,7 @@ struct DiagnosisCalls {
             overview.namespaces = readable.map(\.name).ordered()
             let roles: [(Method.Role, String)] = [(.admin, "admin"), (.operator_, "operator")]
             overview.role = roles.first { router.caller(of: call, has: $0.0, in: name) }?.1 ?? "reader"
+            if !request.allNamespaces { overview.usage = asked.first.map(NamespaceUsage.init(of:)) }
             call.respond(overview)
         }
         cluster.ask {
@@ -44,8 +45,9 @@ struct DiagnosisCalls {
         }
         let stateMilliseconds = max(1, workflows.engine.newestMilliseconds)
         let schedules = workflows.scheduleTroubles
+        let quotas = asked.compactMap(Finding.init(quotaOf:))
         survey(names.keys.ordered(), for: call) { survey throws(StorageError) in
-            var overview = try survey.overview(names, schedules: schedules)
+            var overview = try survey.overview(names, schedules: schedules, quotas: quotas)
             if !survey.pollers.hasLeader { overview.stateMilliseconds = stateMilliseconds }
             return overview
         } completion: {

@@ -10,6 +10,7 @@ struct Finding: Sendable {
     /// The gravest first, each with what the verdict says after the number 1 and after other numbers.
     static let kinds: [(reason: WaitReason, one: String, many: String)] = [
         (.deadlock, "workflow is in a deadlock", "workflows are in a deadlock"),
+        (.quota, "namespace has reached a quota", "namespaces have reached a quota"),
         (.scheduleStopped, "schedule starts nothing", "schedules start nothing"),
         (.callbackLost, "callback was given up", "callbacks were given up"),
         (.terminated, "workflow was terminated at a limit", "workflows were terminated at a limit"),

@@ -15,14 +15,16 @@ extension WaitSurvey {
     private static let namedTypeCountMax = 10
 
     /// - Parameter names: of the namespaces of the survey.
-    func overview(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble] = []) throws(StorageError)
+    func overview(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble] = [], quotas: [Finding] = [])
+        throws(StorageError)
         -> GetOverviewResponse
     {
-        try report(names, schedules: schedules).overview
+        try report(names, schedules: schedules, quotas: quotas).overview
     }
 
     /// With the findings that the overview only counts.
-    func report(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble]) throws(StorageError)
+    func report(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble], quotas: [Finding] = [])
+        throws(StorageError)
         -> (overview: GetOverviewResponse, findings: [Finding])
     {
         var overview = GetOverviewResponse(
@@ -58,7 +60,7 @@ extension WaitSurvey {
         overview.health = problems.isEmpty ? .well : .warning
         overview.verdict = Self.verdict(overview, problemCount: problems.count)
         try addCallbackProblems(to: &overview, names)
-        let findings = try findings(names, types, schedules)
+        let findings = try findings(names, types, schedules) + quotas
         try add(findings, to: &overview)
         return (overview, findings)
     }

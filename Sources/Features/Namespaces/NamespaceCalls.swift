@@ -29,6 +29,9 @@ package struct NamespaceCalls: FeatureCalls {
         router.serve(calls.updateNamespace)
         workflows.serve(Temporal.DeprecateNamespaceRequest.self) { _ in .updateNamespace(deprecates: true) }
         router.serve(calls.deleteNamespace)
+        router.serve(QuotaCalls(workflows: workflows).setLimits)
+        router.serve(QuotaCalls(workflows: workflows).getUsage)
+        workflows.add(UsageWatch(workflows))
     }
 
     // MARK: - Reading
@@ -82,6 +85,7 @@ package struct NamespaceCalls: FeatureCalls {
     /// Capabilities name only what is there: SDKs act on them.
     private func description(of namespace: Namespace) -> Temporal.DescribeNamespaceResponse {
         let (record, rules) = (namespace.record, workflows.engine.rules)
+        let limits = namespace.runLimits ?? .standard
         let retention =
             record.retentionMilliseconds == 0 ? NamespaceRules.foreverMilliseconds : record.retentionMilliseconds
         return .init(
@@ -102,8 +106,8 @@ package struct NamespaceCalls: FeatureCalls {
                     standaloneActivityBatchOperations: rules.hasStandaloneActivities,
                     standaloneActivityOperatorCommands: rules.hasStandaloneActivities),
                 limits: .init(
-                    blobSizeLimitError: Int64(Validation.payloadByteCountMax),
-                    memoSizeLimitError: Int64(Validation.payloadByteCountMax)),
+                    blobSizeLimitError: limits.payloadByteCount,
+                    memoSizeLimitError: limits.cappedPayloadByteCount),
                 supportsSchedules: true),
             config: .init(
                 workflowExecutionRetentionTtl: Temporal.Duration(milliseconds: retention),

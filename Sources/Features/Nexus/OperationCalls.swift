@@ -30,7 +30,8 @@ struct OperationCalls {
     }
 
     private func start(_ call: any ServiceCall, _ asked: Temporal.StartNexusOperationExecutionRequest) {
-        guard call.accept(unless: Validation.start(asked)) else { return }
+        let limits = workflows.engine.namespaces.limits(of: asked.namespaceName)
+        guard call.accept(unless: Validation.start(asked, limits)) else { return }
         var request = asked
         request.namespace = ""
         if request.requestID.isEmpty { request.requestID = workflows.node.makeRequestID() }

@@ -36,7 +36,10 @@ struct ScheduleCalls {
 
     func createSchedule(_ call: any ServiceCall, _ request: Temporal.CreateScheduleRequest) {
         guard call.accept(unless: request.initialPatch?.problem) else { return }
-        prepare(request.schedule, id: request.scheduleID, request.memo, request.searchAttributes, for: call) {
+        prepare(
+            request.schedule, id: request.scheduleID, request.memo, request.searchAttributes, in: request.namespaceName,
+            for: call
+        ) {
             let rules = workflows.engine.rules
             let problem = $0.searchAttributes?.nameProblem(rules) ?? $0.action.searchAttributes?.nameProblem(rules)
             guard call.accept(unless: problem) else { return }
@@ -51,7 +54,10 @@ struct ScheduleCalls {
     }
 
     func updateSchedule(_ call: any ServiceCall, _ request: Temporal.UpdateScheduleRequest) {
-        prepare(request.schedule, id: request.scheduleID, request.memo, request.searchAttributes, for: call) {
+        prepare(
+            request.schedule, id: request.scheduleID, request.memo, request.searchAttributes, in: request.namespaceName,
+            for: call
+        ) {
             let command = ExecutionCommand.UpdateSchedule(
                 scheduleID: request.scheduleID, requestID: request.requestID, definition: $0, policies: $1, state: $2,
                 conflictToken: request.conflictToken)
@@ -94,7 +100,7 @@ struct ScheduleCalls {
     /// Checks the schedule, fills in its defaults, and runs `body` once the group knows its time zone.
     private func prepare(
         _ schedule: Temporal.Schedule?, id: String, _ memo: Temporal.Memo?, _ attributes: Temporal.SearchAttributes?,
-        for call: any ServiceCall,
+        in namespace: String, for call: any ServiceCall,
         _ body: @escaping (ScheduleDefinition, Temporal.SchedulePolicies, Temporal.ScheduleState) -> Void
     ) {
         guard !id.isEmpty else { return call.fail(.invalidArgument, "ScheduleId is not set on request.") }
@@ -108,10 +114,11 @@ struct ScheduleCalls {
         }
         var policies = schedule.policies ?? .init()
         let state = schedule.state ?? .init()
+        let limits = workflows.engine.namespaces.limits(of: namespace)
         let problem =
-            policies.overlapPolicy.problem ?? Validation.payload(memo?.encoded().count ?? 0, "Memo")
+            policies.overlapPolicy.problem ?? Validation.cappedPayload(memo?.encoded().count ?? 0, limits, "Memo")
             ?? (state.remainingActions < 0 ? "remaining_actions is negative: give 0 or more" : nil)
-        guard call.accept(unless: problem ?? prepare(&definition, policies)) else { return }
+        guard call.accept(unless: problem ?? prepare(&definition, policies, limits)) else { return }
         if policies.overlapPolicy == .unspecified { policies.overlapPolicy = .skip }
         if policies.catchupWindow.milliseconds < Self.catchUpSecondsMin * 1_000 {
             let isSet = policies.catchupWindow.milliseconds > 0
@@ -124,7 +131,9 @@ struct ScheduleCalls {
     }
 
     /// Returns what is wrong with the action.
-    private func prepare(_ definition: inout ScheduleDefinition, _ policies: Temporal.SchedulePolicies) -> String? {
+    private func prepare(
+        _ definition: inout ScheduleDefinition, _ policies: Temporal.SchedulePolicies, _ limits: RunLimits
+    ) -> String? {
         let action = definition.action
         guard action.cronSchedule.isEmpty else { return "The action has a CronSchedule: put the times into the spec." }
         guard action.workflowIDReusePolicy == .unspecified || action.workflowIDReusePolicy == .allowDuplicate else {
@@ -132,7 +141,7 @@ struct ScheduleCalls {
         }
         var start = action.request
         if !action.workflowID.isEmpty { start.workflowID = policies.workflowID(prefix: action.workflowID, at: 0) }
-        if let problem = Validation.start(start) { return problem }
+        if let problem = Validation.start(start, limits) { return problem }
         start.shortenDurations()
         definition.action.retryPolicy = start.retryPolicy
         guard action.taskQueue?.name == Execution.functionQueue else { return nil }

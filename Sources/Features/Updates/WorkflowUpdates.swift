@@ -32,7 +32,7 @@ struct UpdateCalls: NamespaceService {
     typealias StageAnswer = (_ run: Execution, _ stage: Stage, _ outcome: [UInt8]) -> any WireMessage
 
     func updateWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest) {
-        guard call.accept(request.workflowExecution), call.accept(unless: request.problem),
+        guard call.accept(request.workflowExecution), call.accept(unless: request.problem(runLimits)),
             workflows.accept(request.callbacks, call)
         else { return }
         let request = prepared(request)
@@ -153,8 +153,8 @@ struct UpdateCalls: NamespaceService {
             case .updateWorkflow(let update)? = request.operations[1].operation
         else { return call.fail(.invalidArgument, "Operations have to be exactly [Start, Update].") }
         let updating = OperationCall(call, .update())
-        guard OperationCall(call, .start).accept(unless: start.problemBesideUpdate(in: namespace)),
-            updating.accept(unless: update.problem(beside: start, in: namespace)),
+        guard OperationCall(call, .start).accept(unless: start.problemBesideUpdate(in: namespace, runLimits)),
+            updating.accept(unless: update.problem(beside: start, in: namespace, runLimits)),
             workflows.accept(update.callbacks, updating)
         else { return }
         startAndUpdate(call, starts.prepared(start), prepared(update), by: endOfWait)
@@ -218,15 +218,17 @@ extension Temporal.UpdateWorkflowExecutionRequest {
         return stage == .unspecified ? .completed : stage
     }
 
-    fileprivate var problem: String? {
+    fileprivate func problem(_ limits: RunLimits) -> String? {
         guard let request, !request.input.isEmpty else { return "Input is not set on request." }
         let names =
             Validation.name(updateID, "UpdateId") ?? Validation.name(request.meta?.identity, "Identity")
             ?? Validation.name(request.requestID, "RequestId")
-        return names ?? Validation.payload(request.input.count) ?? Validation.callbacks(of: request)
+        return names ?? Validation.payload(request.input.count, limits) ?? Validation.callbacks(of: request)
     }
 
-    fileprivate func problem(beside start: Temporal.StartWorkflowExecutionRequest, in outer: String) -> String? {
+    fileprivate func problem(
+        beside start: Temporal.StartWorkflowExecutionRequest, in outer: String, _ limits: RunLimits
+    ) -> String? {
         if !namespace.isEmpty, !namespace.isExactly(outer) {
             return "Operation namespace did not match request's namespace."
         }
@@ -235,17 +237,18 @@ extension Temporal.UpdateWorkflowExecutionRequest {
         if workflowExecution?.workflowID.isExactly(start.workflowID) == false {
             return "WorkflowId is not consistent with previous operation(s)."
         }
-        return problem
+        return problem(limits)
     }
 }
 
 extension Temporal.StartWorkflowExecutionRequest {
-    fileprivate func problemBesideUpdate(in outer: String) -> String? {
+    fileprivate func problemBesideUpdate(in outer: String, _ limits: RunLimits) -> String? {
         if !namespace.isEmpty, !namespace.isExactly(outer) {
             return "Operation namespace did not match request's namespace."
         }
         if !cronSchedule.isEmpty { return "CronSchedule is not allowed." }
         if requestEagerExecution { return "RequestEagerExecution is not supported." }
-        return workflowStartDelay.milliseconds > 0 ? "WorkflowStartDelay is not supported." : Validation.start(self)
+        return workflowStartDelay.milliseconds > 0
+            ? "WorkflowStartDelay is not supported." : Validation.start(self, limits)
     }
 }

@@ -424,6 +424,12 @@ void   raftoral__engine__namespace_record__search_attributes_entry__init
   static const Raftoral__Engine__NamespaceRecord__SearchAttributesEntry init_value = RAFTORAL__ENGINE__NAMESPACE_RECORD__SEARCH_ATTRIBUTES_ENTRY__INIT;
   *message = init_value;
 }
+void   raftoral__engine__namespace_record__limits_entry__init
+                     (Raftoral__Engine__NamespaceRecord__LimitsEntry         *message)
+{
+  static const Raftoral__Engine__NamespaceRecord__LimitsEntry init_value = RAFTORAL__ENGINE__NAMESPACE_RECORD__LIMITS_ENTRY__INIT;
+  *message = init_value;
+}
 void   raftoral__engine__namespace_record__init
                      (Raftoral__Engine__NamespaceRecord         *message)
 {
@@ -467,6 +473,51 @@ void   raftoral__engine__namespace_record__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__run_limits__init
+                     (Raftoral__Engine__RunLimits         *message)
+{
+  static const Raftoral__Engine__RunLimits init_value = RAFTORAL__ENGINE__RUN_LIMITS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__run_limits__get_packed_size
+                     (const Raftoral__Engine__RunLimits *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__run_limits__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__run_limits__pack
+                     (const Raftoral__Engine__RunLimits *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__run_limits__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__run_limits__pack_to_buffer
+                     (const Raftoral__Engine__RunLimits *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__run_limits__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__RunLimits *
+       raftoral__engine__run_limits__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__RunLimits *)
+     protobuf_c_message_unpack (&raftoral__engine__run_limits__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__run_limits__free_unpacked
+                     (Raftoral__Engine__RunLimits *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__run_limits__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__queue_settings__init
@@ -1238,6 +1289,57 @@ void   raftoral__engine__update_namespace__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__engine__update_namespace__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__limit_namespace__limits_entry__init
+                     (Raftoral__Engine__LimitNamespace__LimitsEntry         *message)
+{
+  static const Raftoral__Engine__LimitNamespace__LimitsEntry init_value = RAFTORAL__ENGINE__LIMIT_NAMESPACE__LIMITS_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__engine__limit_namespace__init
+                     (Raftoral__Engine__LimitNamespace         *message)
+{
+  static const Raftoral__Engine__LimitNamespace init_value = RAFTORAL__ENGINE__LIMIT_NAMESPACE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__limit_namespace__get_packed_size
+                     (const Raftoral__Engine__LimitNamespace *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__limit_namespace__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__limit_namespace__pack
+                     (const Raftoral__Engine__LimitNamespace *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__limit_namespace__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__limit_namespace__pack_to_buffer
+                     (const Raftoral__Engine__LimitNamespace *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__limit_namespace__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__LimitNamespace *
+       raftoral__engine__limit_namespace__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__LimitNamespace *)
+     protobuf_c_message_unpack (&raftoral__engine__limit_namespace__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__limit_namespace__free_unpacked
+                     (Raftoral__Engine__LimitNamespace *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__limit_namespace__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__delete_namespace__init
@@ -3502,7 +3604,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[61] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[62] =
 {
   {
     "start",
@@ -4236,6 +4338,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "limit_namespace",
+    170,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, limit_namespace),
+    &raftoral__engine__limit_namespace__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -4265,6 +4379,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   52,   /* field[52] = end_nexus_attempt */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
+  61,   /* field[61] = limit_namespace */
   30,   /* field[30] = park */
   33,   /* field[33] = patch_schedule */
   54,   /* field[54] = pause */
@@ -4300,7 +4415,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[8 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[9 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -4310,7 +4425,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 95, 54 },
   { 110, 56 },
   { 150, 60 },
-  { 0, 61 }
+  { 170, 61 },
+  { 0, 62 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -4320,10 +4436,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  61,
+  62,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  8,  raftoral__engine__execution_command__number_ranges,
+  9,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5101,7 +5217,58 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__search_attr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__limits_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord__LimitsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord__LimitsEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__namespace_record__limits_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__engine__namespace_record__limits_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.NamespaceRecord.LimitsEntry",
+  "LimitsEntry",
+  "Raftoral__Engine__NamespaceRecord__LimitsEntry",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__NamespaceRecord__LimitsEntry),
+  2,
+  raftoral__engine__namespace_record__limits_entry__field_descriptors,
+  raftoral__engine__namespace_record__limits_entry__field_indices_by_name,
+  1,  raftoral__engine__namespace_record__limits_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[13] =
 {
   {
     "number",
@@ -5235,6 +5402,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "limits",
+    170,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__NamespaceRecord, n_limits),
+    offsetof(Raftoral__Engine__NamespaceRecord, limits),
+    &raftoral__engine__namespace_record__limits_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reported_byte_count",
+    171,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, reported_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
   6,   /* field[6] = data */
@@ -5242,17 +5433,20 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   4,   /* field[4] = description */
   8,   /* field[8] = expired_milliseconds */
   2,   /* field[2] = id */
+  11,   /* field[11] = limits */
   1,   /* field[1] = name */
   0,   /* field[0] = number */
   5,   /* field[5] = owner_email */
   10,   /* field[10] = queues */
+  12,   /* field[12] = reported_byte_count */
   7,   /* field[7] = retention_milliseconds */
   9,   /* field[9] = search_attributes */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 170, 11 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -5262,11 +5456,114 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  11,
+  13,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  1,  raftoral__engine__namespace_record__number_ranges,
+  2,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__run_limits__field_descriptors[6] =
+{
+  {
+    "payload_byte_count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunLimits, payload_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunLimits, event_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "history_byte_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunLimits, history_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "signal_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunLimits, signal_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_count",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunLimits, update_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_update_count",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__RunLimits, open_update_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__run_limits__field_indices_by_name[] = {
+  1,   /* field[1] = event_count */
+  2,   /* field[2] = history_byte_count */
+  5,   /* field[5] = open_update_count */
+  0,   /* field[0] = payload_byte_count */
+  3,   /* field[3] = signal_count */
+  4,   /* field[4] = update_count */
+};
+static const ProtobufCIntRange raftoral__engine__run_limits__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__run_limits__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.RunLimits",
+  "RunLimits",
+  "Raftoral__Engine__RunLimits",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__RunLimits),
+  6,
+  raftoral__engine__run_limits__field_descriptors,
+  raftoral__engine__run_limits__field_indices_by_name,
+  1,  raftoral__engine__run_limits__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__run_limits__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__queue_settings__field_descriptors[6] =
@@ -6813,6 +7110,108 @@ const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor 
   raftoral__engine__update_namespace__field_indices_by_name,
   1,  raftoral__engine__update_namespace__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__update_namespace__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__limit_namespace__limits_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LimitNamespace__LimitsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LimitNamespace__LimitsEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__limit_namespace__limits_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__engine__limit_namespace__limits_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__limit_namespace__limits_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.LimitNamespace.LimitsEntry",
+  "LimitsEntry",
+  "Raftoral__Engine__LimitNamespace__LimitsEntry",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__LimitNamespace__LimitsEntry),
+  2,
+  raftoral__engine__limit_namespace__limits_entry__field_descriptors,
+  raftoral__engine__limit_namespace__limits_entry__field_indices_by_name,
+  1,  raftoral__engine__limit_namespace__limits_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__limit_namespace__limits_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__limit_namespace__field_descriptors[2] =
+{
+  {
+    "limits",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__LimitNamespace, n_limits),
+    offsetof(Raftoral__Engine__LimitNamespace, limits),
+    &raftoral__engine__limit_namespace__limits_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stored_byte_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__LimitNamespace, stored_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__limit_namespace__field_indices_by_name[] = {
+  0,   /* field[0] = limits */
+  1,   /* field[1] = stored_byte_count */
+};
+static const ProtobufCIntRange raftoral__engine__limit_namespace__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__limit_namespace__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.LimitNamespace",
+  "LimitNamespace",
+  "Raftoral__Engine__LimitNamespace",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__LimitNamespace),
+  2,
+  raftoral__engine__limit_namespace__field_descriptors,
+  raftoral__engine__limit_namespace__field_indices_by_name,
+  1,  raftoral__engine__limit_namespace__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__limit_namespace__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__delete_namespace__field_descriptors[1] =
@@ -8822,7 +9221,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[60] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[61] =
 {
   {
     "run_id",
@@ -9544,6 +9943,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "limits",
+    170,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionState, limits_box_case),
+    offsetof(Raftoral__Engine__ExecutionState, limits),
+    &raftoral__engine__run_limits__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -9574,6 +9985,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   33,   /* field[33] = inherited_signal_count */
   25,   /* field[25] = last_completion_result */
   48,   /* field[48] = lent_index */
+  60,   /* field[60] = limits */
   50,   /* field[50] = lingering_attempts */
   42,   /* field[42] = namespace */
   8,   /* field[8] = next_attempt */
@@ -9607,7 +10019,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[9 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[10 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -9618,7 +10030,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 95, 55 },
   { 110, 56 },
   { 160, 57 },
-  { 0, 60 }
+  { 170, 60 },
+  { 0, 61 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -9628,10 +10041,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  60,
+  61,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  9,  raftoral__engine__execution_state__number_ranges,
+  10,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

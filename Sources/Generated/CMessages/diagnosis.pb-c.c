@@ -97,6 +97,51 @@ void   raftoral__get_overview_response__free_unpacked
   assert(message->base.descriptor == &raftoral__get_overview_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__namespace_usage__init
+                     (Raftoral__NamespaceUsage         *message)
+{
+  static const Raftoral__NamespaceUsage init_value = RAFTORAL__NAMESPACE_USAGE__INIT;
+  *message = init_value;
+}
+size_t raftoral__namespace_usage__get_packed_size
+                     (const Raftoral__NamespaceUsage *message)
+{
+  assert(message->base.descriptor == &raftoral__namespace_usage__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__namespace_usage__pack
+                     (const Raftoral__NamespaceUsage *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__namespace_usage__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__namespace_usage__pack_to_buffer
+                     (const Raftoral__NamespaceUsage *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__namespace_usage__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__NamespaceUsage *
+       raftoral__namespace_usage__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__NamespaceUsage *)
+     protobuf_c_message_unpack (&raftoral__namespace_usage__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__namespace_usage__free_unpacked
+                     (Raftoral__NamespaceUsage *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__namespace_usage__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__problem__init
                      (Raftoral__Problem         *message)
 {
@@ -1183,7 +1228,7 @@ const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor =
   (ProtobufCMessageInit) raftoral__get_overview_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[21] =
+static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[22] =
 {
   {
     "health",
@@ -1437,6 +1482,18 @@ static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "usage",
+    170,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, usage),
+    &raftoral__namespace_usage__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_overview_response__field_indices_by_name[] = {
   2,   /* field[2] = cluster */
@@ -1458,16 +1515,18 @@ static const unsigned raftoral__get_overview_response__field_indices_by_name[] =
   20,   /* field[20] = stuck_operation_count */
   10,   /* field[10] = stuck_query */
   6,   /* field[6] = types */
+  21,   /* field[21] = usage */
   1,   /* field[1] = verdict */
   5,   /* field[5] = waiting */
 };
-static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 70, 16 },
   { 90, 18 },
   { 95, 19 },
-  { 0, 21 }
+  { 170, 21 },
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
 {
@@ -1477,11 +1536,101 @@ const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
   "Raftoral__GetOverviewResponse",
   "raftoral",
   sizeof(Raftoral__GetOverviewResponse),
-  21,
+  22,
   raftoral__get_overview_response__field_descriptors,
   raftoral__get_overview_response__field_indices_by_name,
-  4,  raftoral__get_overview_response__number_ranges,
+  5,  raftoral__get_overview_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_overview_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__namespace_usage__field_descriptors[5] =
+{
+  {
+    "running_count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceUsage, running_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "running_quota",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceUsage, running_quota),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stored_byte_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceUsage, stored_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stored_byte_quota",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceUsage, stored_byte_quota),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "calls_per_second_quota",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceUsage, calls_per_second_quota),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__namespace_usage__field_indices_by_name[] = {
+  4,   /* field[4] = calls_per_second_quota */
+  0,   /* field[0] = running_count */
+  1,   /* field[1] = running_quota */
+  2,   /* field[2] = stored_byte_count */
+  3,   /* field[3] = stored_byte_quota */
+};
+static const ProtobufCIntRange raftoral__namespace_usage__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__namespace_usage__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.NamespaceUsage",
+  "NamespaceUsage",
+  "Raftoral__NamespaceUsage",
+  "raftoral",
+  sizeof(Raftoral__NamespaceUsage),
+  5,
+  raftoral__namespace_usage__field_descriptors,
+  raftoral__namespace_usage__field_indices_by_name,
+  1,  raftoral__namespace_usage__number_ranges,
+  (ProtobufCMessageInit) raftoral__namespace_usage__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[20] =
@@ -3735,7 +3884,7 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[26] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[27] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -3763,11 +3912,12 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[26]
   { "WAIT_REASON_RUNS_FAIL", "RAFTORAL__WAIT_REASON__WAIT_REASON_RUNS_FAIL", 154 },
   { "WAIT_REASON_NEAR_LIMIT", "RAFTORAL__WAIT_REASON__WAIT_REASON_NEAR_LIMIT", 155 },
   { "WAIT_REASON_TERMINATED", "RAFTORAL__WAIT_REASON__WAIT_REASON_TERMINATED", 156 },
+  { "WAIT_REASON_QUOTA", "RAFTORAL__WAIT_REASON__WAIT_REASON_QUOTA", 157 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{0, 26}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{0, 27}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[26] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[27] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -3786,6 +3936,7 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_OPERATION_FAILS", 14 },
   { "WAIT_REASON_PAUSED", 9 },
   { "WAIT_REASON_QUEUED", 6 },
+  { "WAIT_REASON_QUOTA", 26 },
   { "WAIT_REASON_RUNS_FAIL", 23 },
   { "WAIT_REASON_SCHEDULE_STOPPED", 21 },
   { "WAIT_REASON_SIGNAL", 13 },
@@ -3803,9 +3954,9 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  26,
+  27,
   raftoral__wait_reason__enum_values_by_number,
-  26,
+  27,
   raftoral__wait_reason__enum_values_by_name,
   5,
   raftoral__wait_reason__value_ranges,

@@ -2596,6 +2596,198 @@ void   raftoral__set_limit_response__free_unpacked
   assert(message->base.descriptor == &raftoral__set_limit_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__set_namespace_limits_request__limits_entry__init
+                     (Raftoral__SetNamespaceLimitsRequest__LimitsEntry         *message)
+{
+  static const Raftoral__SetNamespaceLimitsRequest__LimitsEntry init_value = RAFTORAL__SET_NAMESPACE_LIMITS_REQUEST__LIMITS_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__set_namespace_limits_request__init
+                     (Raftoral__SetNamespaceLimitsRequest         *message)
+{
+  static const Raftoral__SetNamespaceLimitsRequest init_value = RAFTORAL__SET_NAMESPACE_LIMITS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__set_namespace_limits_request__get_packed_size
+                     (const Raftoral__SetNamespaceLimitsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__set_namespace_limits_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__set_namespace_limits_request__pack
+                     (const Raftoral__SetNamespaceLimitsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__set_namespace_limits_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__set_namespace_limits_request__pack_to_buffer
+                     (const Raftoral__SetNamespaceLimitsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__set_namespace_limits_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SetNamespaceLimitsRequest *
+       raftoral__set_namespace_limits_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SetNamespaceLimitsRequest *)
+     protobuf_c_message_unpack (&raftoral__set_namespace_limits_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__set_namespace_limits_request__free_unpacked
+                     (Raftoral__SetNamespaceLimitsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__set_namespace_limits_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__set_namespace_limits_response__init
+                     (Raftoral__SetNamespaceLimitsResponse         *message)
+{
+  static const Raftoral__SetNamespaceLimitsResponse init_value = RAFTORAL__SET_NAMESPACE_LIMITS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__set_namespace_limits_response__get_packed_size
+                     (const Raftoral__SetNamespaceLimitsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__set_namespace_limits_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__set_namespace_limits_response__pack
+                     (const Raftoral__SetNamespaceLimitsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__set_namespace_limits_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__set_namespace_limits_response__pack_to_buffer
+                     (const Raftoral__SetNamespaceLimitsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__set_namespace_limits_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SetNamespaceLimitsResponse *
+       raftoral__set_namespace_limits_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SetNamespaceLimitsResponse *)
+     protobuf_c_message_unpack (&raftoral__set_namespace_limits_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__set_namespace_limits_response__free_unpacked
+                     (Raftoral__SetNamespaceLimitsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__set_namespace_limits_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__get_namespace_usage_request__init
+                     (Raftoral__GetNamespaceUsageRequest         *message)
+{
+  static const Raftoral__GetNamespaceUsageRequest init_value = RAFTORAL__GET_NAMESPACE_USAGE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_namespace_usage_request__get_packed_size
+                     (const Raftoral__GetNamespaceUsageRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__get_namespace_usage_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_namespace_usage_request__pack
+                     (const Raftoral__GetNamespaceUsageRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_namespace_usage_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_namespace_usage_request__pack_to_buffer
+                     (const Raftoral__GetNamespaceUsageRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_namespace_usage_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetNamespaceUsageRequest *
+       raftoral__get_namespace_usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetNamespaceUsageRequest *)
+     protobuf_c_message_unpack (&raftoral__get_namespace_usage_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_namespace_usage_request__free_unpacked
+                     (Raftoral__GetNamespaceUsageRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_namespace_usage_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__get_namespace_usage_response__limits_entry__init
+                     (Raftoral__GetNamespaceUsageResponse__LimitsEntry         *message)
+{
+  static const Raftoral__GetNamespaceUsageResponse__LimitsEntry init_value = RAFTORAL__GET_NAMESPACE_USAGE_RESPONSE__LIMITS_ENTRY__INIT;
+  *message = init_value;
+}
+void   raftoral__get_namespace_usage_response__init
+                     (Raftoral__GetNamespaceUsageResponse         *message)
+{
+  static const Raftoral__GetNamespaceUsageResponse init_value = RAFTORAL__GET_NAMESPACE_USAGE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_namespace_usage_response__get_packed_size
+                     (const Raftoral__GetNamespaceUsageResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__get_namespace_usage_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_namespace_usage_response__pack
+                     (const Raftoral__GetNamespaceUsageResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_namespace_usage_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_namespace_usage_response__pack_to_buffer
+                     (const Raftoral__GetNamespaceUsageResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_namespace_usage_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetNamespaceUsageResponse *
+       raftoral__get_namespace_usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetNamespaceUsageResponse *)
+     protobuf_c_message_unpack (&raftoral__get_namespace_usage_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_namespace_usage_response__free_unpacked
+                     (Raftoral__GetNamespaceUsageResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_namespace_usage_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__list_limits_request__init
                      (Raftoral__ListLimitsRequest         *message)
 {
@@ -10107,6 +10299,305 @@ const ProtobufCMessageDescriptor raftoral__set_limit_response__descriptor =
   (ProtobufCMessageInit) raftoral__set_limit_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor raftoral__set_namespace_limits_request__limits_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetNamespaceLimitsRequest__LimitsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetNamespaceLimitsRequest__LimitsEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__set_namespace_limits_request__limits_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__set_namespace_limits_request__limits_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__set_namespace_limits_request__limits_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SetNamespaceLimitsRequest.LimitsEntry",
+  "LimitsEntry",
+  "Raftoral__SetNamespaceLimitsRequest__LimitsEntry",
+  "raftoral",
+  sizeof(Raftoral__SetNamespaceLimitsRequest__LimitsEntry),
+  2,
+  raftoral__set_namespace_limits_request__limits_entry__field_descriptors,
+  raftoral__set_namespace_limits_request__limits_entry__field_indices_by_name,
+  1,  raftoral__set_namespace_limits_request__limits_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__set_namespace_limits_request__limits_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__set_namespace_limits_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SetNamespaceLimitsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "limits",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__SetNamespaceLimitsRequest, n_limits),
+    offsetof(Raftoral__SetNamespaceLimitsRequest, limits),
+    &raftoral__set_namespace_limits_request__limits_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__set_namespace_limits_request__field_indices_by_name[] = {
+  1,   /* field[1] = limits */
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__set_namespace_limits_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__set_namespace_limits_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SetNamespaceLimitsRequest",
+  "SetNamespaceLimitsRequest",
+  "Raftoral__SetNamespaceLimitsRequest",
+  "raftoral",
+  sizeof(Raftoral__SetNamespaceLimitsRequest),
+  2,
+  raftoral__set_namespace_limits_request__field_descriptors,
+  raftoral__set_namespace_limits_request__field_indices_by_name,
+  1,  raftoral__set_namespace_limits_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__set_namespace_limits_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__set_namespace_limits_response__field_descriptors NULL
+#define raftoral__set_namespace_limits_response__field_indices_by_name NULL
+#define raftoral__set_namespace_limits_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__set_namespace_limits_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SetNamespaceLimitsResponse",
+  "SetNamespaceLimitsResponse",
+  "Raftoral__SetNamespaceLimitsResponse",
+  "raftoral",
+  sizeof(Raftoral__SetNamespaceLimitsResponse),
+  0,
+  raftoral__set_namespace_limits_response__field_descriptors,
+  raftoral__set_namespace_limits_response__field_indices_by_name,
+  0,  raftoral__set_namespace_limits_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__set_namespace_limits_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_namespace_usage_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetNamespaceUsageRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retention_seconds",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetNamespaceUsageRequest, retention_seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_namespace_usage_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = retention_seconds */
+};
+static const ProtobufCIntRange raftoral__get_namespace_usage_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__get_namespace_usage_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetNamespaceUsageRequest",
+  "GetNamespaceUsageRequest",
+  "Raftoral__GetNamespaceUsageRequest",
+  "raftoral",
+  sizeof(Raftoral__GetNamespaceUsageRequest),
+  2,
+  raftoral__get_namespace_usage_request__field_descriptors,
+  raftoral__get_namespace_usage_request__field_indices_by_name,
+  1,  raftoral__get_namespace_usage_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_namespace_usage_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_namespace_usage_response__limits_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetNamespaceUsageResponse__LimitsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetNamespaceUsageResponse__LimitsEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_namespace_usage_response__limits_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raftoral__get_namespace_usage_response__limits_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__get_namespace_usage_response__limits_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetNamespaceUsageResponse.LimitsEntry",
+  "LimitsEntry",
+  "Raftoral__GetNamespaceUsageResponse__LimitsEntry",
+  "raftoral",
+  sizeof(Raftoral__GetNamespaceUsageResponse__LimitsEntry),
+  2,
+  raftoral__get_namespace_usage_response__limits_entry__field_descriptors,
+  raftoral__get_namespace_usage_response__limits_entry__field_indices_by_name,
+  1,  raftoral__get_namespace_usage_response__limits_entry__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_namespace_usage_response__limits_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_namespace_usage_response__field_descriptors[4] =
+{
+  {
+    "running_count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetNamespaceUsageResponse, running_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stored_byte_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetNamespaceUsageResponse, stored_byte_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "limits",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__GetNamespaceUsageResponse, n_limits),
+    offsetof(Raftoral__GetNamespaceUsageResponse, limits),
+    &raftoral__get_namespace_usage_response__limits_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expiring_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetNamespaceUsageResponse, expiring_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_namespace_usage_response__field_indices_by_name[] = {
+  3,   /* field[3] = expiring_count */
+  2,   /* field[2] = limits */
+  0,   /* field[0] = running_count */
+  1,   /* field[1] = stored_byte_count */
+};
+static const ProtobufCIntRange raftoral__get_namespace_usage_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__get_namespace_usage_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetNamespaceUsageResponse",
+  "GetNamespaceUsageResponse",
+  "Raftoral__GetNamespaceUsageResponse",
+  "raftoral",
+  sizeof(Raftoral__GetNamespaceUsageResponse),
+  4,
+  raftoral__get_namespace_usage_response__field_descriptors,
+  raftoral__get_namespace_usage_response__field_indices_by_name,
+  1,  raftoral__get_namespace_usage_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_namespace_usage_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor raftoral__list_limits_request__field_descriptors[1] =
 {
   {
@@ -13444,7 +13935,7 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                      &raftoral__raft_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[13] =
+static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descriptors[15] =
 {
   { "StartWorkflow", &raftoral__start_workflow_request__descriptor, &raftoral__start_workflow_response__descriptor },
   { "GetWorkflowResult", &raftoral__get_workflow_result_request__descriptor, &raftoral__get_workflow_result_response__descriptor },
@@ -13459,17 +13950,21 @@ static const ProtobufCMethodDescriptor raftoral__workflow_service__method_descri
   { "DeleteWorkflow", &raftoral__delete_workflow_request__descriptor, &raftoral__delete_workflow_response__descriptor },
   { "SetLimit", &raftoral__set_limit_request__descriptor, &raftoral__set_limit_response__descriptor },
   { "ListLimits", &raftoral__list_limits_request__descriptor, &raftoral__list_limits_response__descriptor },
+  { "SetNamespaceLimits", &raftoral__set_namespace_limits_request__descriptor, &raftoral__set_namespace_limits_response__descriptor },
+  { "GetNamespaceUsage", &raftoral__get_namespace_usage_request__descriptor, &raftoral__get_namespace_usage_response__descriptor },
 };
 const unsigned raftoral__workflow_service__method_indices_by_name[] = {
   6,        /* CancelWorkflow */
   10,        /* DeleteWorkflow */
   2,        /* DescribeWorkflow */
+  14,        /* GetNamespaceUsage */
   7,        /* GetWorkflowProgress */
   1,        /* GetWorkflowResult */
   12,        /* ListLimits */
   3,        /* ListWorkflows */
   8,        /* QueryWorkflow */
   11,        /* SetLimit */
+  13,        /* SetNamespaceLimits */
   5,        /* SignalWorkflow */
   0,        /* StartWorkflow */
   4,        /* TerminateWorkflow */
@@ -13482,7 +13977,7 @@ const ProtobufCServiceDescriptor raftoral__workflow_service__descriptor =
   "WorkflowService",
   "Raftoral__WorkflowService",
   "raftoral",
-  13,
+  15,
   raftoral__workflow_service__method_descriptors,
   raftoral__workflow_service__method_indices_by_name
 };
@@ -13589,6 +14084,22 @@ void raftoral__workflow_service__list_limits(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__workflow_service__descriptor);
   service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__workflow_service__set_namespace_limits(ProtobufCService *service,
+                                                      const Raftoral__SetNamespaceLimitsRequest *input,
+                                                      Raftoral__SetNamespaceLimitsResponse_Closure closure,
+                                                      void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__workflow_service__get_namespace_usage(ProtobufCService *service,
+                                                     const Raftoral__GetNamespaceUsageRequest *input,
+                                                     Raftoral__GetNamespaceUsageResponse_Closure closure,
+                                                     void *closure_data)
+{
+  assert(service->descriptor == &raftoral__workflow_service__descriptor);
+  service->invoke(service, 14, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
                                        Raftoral__WorkflowService_ServiceDestroy destroy)

@@ -39,6 +39,7 @@ package enum AllEngineMessages {
         FormerRun.self,
         MachineState.self,
         NamespaceRecord.self,
+        RunLimits.self,
         QueueSettings.self,
         Slot.self,
         LingeringAttempt.self,

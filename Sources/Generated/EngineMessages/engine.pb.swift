@@ -193,6 +193,8 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case endBatch(ExecutionCommand.EndBatch)
     /// Likewise.
     case reportTrouble(ExecutionCommand.ReportTrouble)
+    /// From protocol level 8 on.
+    case limitNamespace(ExecutionCommand.LimitNamespace)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -271,12 +273,14 @@ extension ExecutionCommand: ProtobufMessage {
         case 44: self = .batchStep(try FieldReader.present(raw.pointee.batch_step, "raftoral.engine.ExecutionCommand.batch_step"))
         case 45: self = .endBatch(try FieldReader.present(raw.pointee.end_batch, "raftoral.engine.ExecutionCommand.end_batch"))
         case 46: self = .reportTrouble(try FieldReader.present(raw.pointee.report_trouble, "raftoral.engine.ExecutionCommand.report_trouble"))
+        case 170: self = .limitNamespace(try FieldReader.present(raw.pointee.limit_namespace, "raftoral.engine.ExecutionCommand.limit_namespace"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
 
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .limitNamespace(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(170, since: mark) }
         case .resendCallbacks(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(150, since: mark) }
         case .deleteStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(113, since: mark) }
         case .terminateStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(112, since: mark) }
@@ -766,8 +770,13 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var searchAttributes: [String: Temporal.IndexedValueType]
     /// In the order of their kinds and names.
     public var queues: [QueueSettings]
+    /// From protocol level 8 on.
+    /// the quotas and limits that an admin has set, by their names.
+    public var limits: [String: Int64]
+    /// Of its histories, when they last crossed the quota or a limit was set.
+    public var reportedByteCount: Int64
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = []) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], limits: [String: Int64] = [:], reportedByteCount: Int64 = 0) {
         self.number = number
         self.name = name
         self.id = id
@@ -779,6 +788,8 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.expiredMilliseconds = expiredMilliseconds
         self.searchAttributes = searchAttributes
         self.queues = queues
+        self.limits = limits
+        self.reportedByteCount = reportedByteCount
     }
 }
 
@@ -807,10 +818,14 @@ extension NamespaceRecord: ProtobufMessage {
             retentionMilliseconds: raw.pointee.retention_milliseconds,
             expiredMilliseconds: raw.pointee.expired_milliseconds,
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.search_attributes"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) },
-            queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") })
+            queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") },
+            limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.limits"), entry.pointee.value) },
+            reportedByteCount: raw.pointee.reported_byte_count)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.reportedByteCount != 0 { writer.varint(171, UInt64(truncatingIfNeeded: self.reportedByteCount)) }
+        if !self.limits.isEmpty { for (key, element) in FieldWriter.descending(self.limits) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(170, since: entry) } }
         for element in self.queues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(11, since: mark) } }
         if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(10, since: entry) } }
         if self.expiredMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.expiredMilliseconds)) }
@@ -822,6 +837,58 @@ extension NamespaceRecord: ProtobufMessage {
         if !self.id.isEmpty { writer.text(3, self.id) }
         if !self.name.isEmpty { writer.text(2, self.name) }
         if self.number != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.number)) }
+    }
+}
+
+/// The limits of a run whose namespace does not have the defaults.
+public struct RunLimits: ComparedByEncoding {
+    public var payloadByteCount: Int64
+    public var eventCount: Int64
+    public var historyByteCount: Int64
+    public var signalCount: Int64
+    public var updateCount: Int64
+    public var openUpdateCount: Int64
+
+    public init(payloadByteCount: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, signalCount: Int64 = 0, updateCount: Int64 = 0, openUpdateCount: Int64 = 0) {
+        self.payloadByteCount = payloadByteCount
+        self.eventCount = eventCount
+        self.historyByteCount = historyByteCount
+        self.signalCount = signalCount
+        self.updateCount = updateCount
+        self.openUpdateCount = openUpdateCount
+    }
+}
+
+extension RunLimits: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__RunLimits
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__run_limits__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.RunLimits" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__run_limits__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            payloadByteCount: raw.pointee.payload_byte_count,
+            eventCount: raw.pointee.event_count,
+            historyByteCount: raw.pointee.history_byte_count,
+            signalCount: raw.pointee.signal_count,
+            updateCount: raw.pointee.update_count,
+            openUpdateCount: raw.pointee.open_update_count)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.openUpdateCount != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.openUpdateCount)) }
+        if self.updateCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.updateCount)) }
+        if self.signalCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.signalCount)) }
+        if self.historyByteCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.historyByteCount)) }
+        if self.eventCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventCount)) }
+        if self.payloadByteCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.payloadByteCount)) }
     }
 }
 
@@ -1598,6 +1665,37 @@ extension ExecutionCommand.UpdateNamespace: ProtobufMapped {
         if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
         if !self.ownerEmail.isEmpty { writer.text(2, self.ownerEmail) }
         if !self.description.isEmpty { writer.text(1, self.description) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Changes quotas and limits of the namespace of the entry. Without any, it only reports the size.
+    public struct LimitNamespace: Equatable, Sendable {
+        /// Is merged; 0 stands for the default.
+        public var limits: [String: Int64]
+        /// Of its histories, on the proposer's node.
+        public var storedByteCount: Int64
+
+        public init(limits: [String: Int64] = [:], storedByteCount: Int64 = 0) {
+            self.limits = limits
+            self.storedByteCount = storedByteCount
+        }
+    }
+}
+
+extension ExecutionCommand.LimitNamespace: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__LimitNamespace
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__limit_namespace__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.LimitNamespace.limits"), entry.pointee.value) },
+            storedByteCount: raw.pointee.stored_byte_count)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.storedByteCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.storedByteCount)) }
+        if !self.limits.isEmpty { for (key, element) in FieldWriter.descending(self.limits) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
 }
 
@@ -2795,6 +2893,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// The run goes once it has delivered its messages.
     public var isDeleted: Bool
     public var versioningBox: VersioningBox?
+    public var limitsBox: LimitsBox?
     /// None: no limit applies to it.
     public var slot: Slot?
     /// From protocol level 8 on. A loan is named by the entry that made it.
@@ -2817,7 +2916,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2866,6 +2965,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.namespace = namespace
         self.isDeleted = isDeleted
         self.versioningBox = versioningBox
+        self.limitsBox = limitsBox
         self.slot = slot
         self.lentIndex = lentIndex
         self.borrowedIndex = borrowedIndex
@@ -2883,6 +2983,12 @@ public struct ExecutionState: ComparedByEncoding {
 extension ExecutionState {
     public indirect enum VersioningBox: Equatable, Sendable {
         case versioning(RunVersioning)
+    }
+}
+
+extension ExecutionState {
+    public indirect enum LimitsBox: Equatable, Sendable {
+        case limits(RunLimits)
     }
 }
 
@@ -2956,6 +3062,7 @@ extension ExecutionState: ProtobufMessage {
             namespace: raw.pointee.namespace_,
             isDeleted: raw.pointee.deleted != 0,
             versioningBox: try VersioningBox.load(raw),
+            limitsBox: try LimitsBox.load(raw),
             slot: try FieldReader.message(raw.pointee.slot),
             lentIndex: try FieldReader.identifier(raw.pointee.lent_index, "raftoral.engine.ExecutionState.lent_index"),
             borrowedIndex: try FieldReader.identifier(raw.pointee.borrowed_index, "raftoral.engine.ExecutionState.borrowed_index"),
@@ -2970,6 +3077,10 @@ extension ExecutionState: ProtobufMessage {
     }
 
     public func write(to writer: inout FieldWriter) {
+        switch self.limitsBox {
+        case .limits(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(170, since: mark) }
+        default: break
+        }
         if self.externalPayloadByteCount != 0 { writer.varint(162, UInt64(truncatingIfNeeded: self.externalPayloadByteCount)) }
         if self.externalPayloadCount != 0 { writer.varint(161, UInt64(truncatingIfNeeded: self.externalPayloadCount)) }
         if self.hasCorrectedChain { writer.varint(160, self.hasCorrectedChain ? 1 : 0) }
@@ -3046,6 +3157,15 @@ extension ExecutionState.VersioningBox {
     static func load(_ raw: UnsafeMutablePointer<ExecutionState.Raw>) throws(DecodingFailure) -> Self? {
         switch raw.pointee.versioning_box_case.rawValue {
         case 60: .versioning(try FieldReader.present(raw.pointee.versioning, "raftoral.engine.ExecutionState.versioning"))
+        default: nil
+        }
+    }
+}
+
+extension ExecutionState.LimitsBox {
+    static func load(_ raw: UnsafeMutablePointer<ExecutionState.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.limits_box_case.rawValue {
+        case 170: .limits(try FieldReader.present(raw.pointee.limits, "raftoral.engine.ExecutionState.limits"))
         default: nil
         }
     }

@@ -12,6 +12,7 @@ package enum AllMessages {
     package static let types: [any ProtobufMessage.Type] = [
         GetOverviewRequest.self,
         GetOverviewResponse.self,
+        NamespaceUsage.self,
         WorkflowProblem.self,
         WaitCount.self,
         TypeReport.self,
@@ -80,6 +81,10 @@ package enum AllMessages {
         RunningLimit.self,
         SetLimitRequest.self,
         SetLimitResponse.self,
+        SetNamespaceLimitsRequest.self,
+        SetNamespaceLimitsResponse.self,
+        GetNamespaceUsageRequest.self,
+        GetNamespaceUsageResponse.self,
         ListLimitsRequest.self,
         ListLimitsResponse.self,
         LimitUsage.self,

@@ -28,6 +28,8 @@ extension Method {
         Method("/raftoral.WorkflowService/DeleteWorkflow", role: .operator_, audit: .admin, namespace: .existing, level: 7, needsRuns: true, whenUnready: .leaves, target: "namespace=3 workflowId=1 runId=130 runId=2"),
         Method("/raftoral.WorkflowService/SetLimit", role: .operator_, audit: .admin, namespace: .existing, level: 7, needsRuns: true, whenUnready: .leaves, target: "namespace=3 workflowType=1.1"),
         Method("/raftoral.WorkflowService/ListLimits", role: .reader, audit: .none, namespace: .existing, needsRuns: true, whenUnready: .leaves, target: "namespace=1"),
+        Method("/raftoral.WorkflowService/SetNamespaceLimits", role: .admin, audit: .admin, namespace: .cluster, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1"),
+        Method("/raftoral.WorkflowService/GetNamespaceUsage", role: .reader, audit: .none, namespace: .existing, needsRuns: true, whenUnready: .leaves, target: "namespace=1"),
         Method("/raftoral.VariableService/Put", role: .operator_, audit: .change, whenUnready: .leaves, target: "key=1"),
         Method("/raftoral.VariableService/Get", role: .reader, audit: .none, whenUnready: .leaves, target: "key=1"),
         Method("/raftoral.VariableService/CompareAndSwap", role: .operator_, audit: .change, whenUnready: .leaves, target: "key=1"),

@@ -38,6 +38,8 @@ public enum WaitReason: ProtobufEnum {
     case nearLimit
     /// Runs that the cluster has terminated for a limit.
     case terminated
+    /// A namespace that refuses starts, because it has reached a quota.
+    case quota
     /// Waiting normally.
     /// for a worker or a limit, and not for long.
     case queued
@@ -85,6 +87,7 @@ public enum WaitReason: ProtobufEnum {
         case 154: self = .runsFail
         case 155: self = .nearLimit
         case 156: self = .terminated
+        case 157: self = .quota
         default: self = .unrecognized(rawValue)
         }
     }
@@ -117,6 +120,7 @@ public enum WaitReason: ProtobufEnum {
         case .runsFail: 154
         case .nearLimit: 155
         case .terminated: 156
+        case .quota: 157
         case .unrecognized(let number): number
         }
     }
@@ -226,8 +230,10 @@ public struct GetOverviewResponse: WireMessage {
     public var stuckOperationCount: UInt64
     /// Of the caller in the namespace: reader, operator or admin.
     public var role: String
+    /// None: the request is for all namespaces.
+    public var usage: NamespaceUsage?
 
-    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "") {
+    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "", usage: NamespaceUsage? = nil) {
         self.health = health
         self.verdict = verdict
         self.cluster = cluster
@@ -249,6 +255,7 @@ public struct GetOverviewResponse: WireMessage {
         self.runningOperationCount = runningOperationCount
         self.stuckOperationCount = stuckOperationCount
         self.role = role
+        self.usage = usage
     }
 }
 
@@ -287,10 +294,12 @@ extension GetOverviewResponse: ProtobufMessage {
             failingCallbackCount: raw.pointee.failing_callback_count,
             runningOperationCount: raw.pointee.running_operation_count,
             stuckOperationCount: raw.pointee.stuck_operation_count,
-            role: try FieldReader.text(raw.pointee.role, "raftoral.GetOverviewResponse.role"))
+            role: try FieldReader.text(raw.pointee.role, "raftoral.GetOverviewResponse.role"),
+            usage: try FieldReader.message(raw.pointee.usage))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.usage { do { let mark = writer.count; value.write(to: &writer); writer.header(170, since: mark) } }
         if self.stuckOperationCount != 0 { writer.varint(96, UInt64(truncatingIfNeeded: self.stuckOperationCount)) }
         if self.runningOperationCount != 0 { writer.varint(95, UInt64(truncatingIfNeeded: self.runningOperationCount)) }
         if self.failingCallbackCount != 0 { writer.varint(90, UInt64(truncatingIfNeeded: self.failingCallbackCount)) }
@@ -312,6 +321,56 @@ extension GetOverviewResponse: ProtobufMessage {
         do { let mark = writer.count; self.cluster.write(to: &writer); writer.header(3, since: mark) }
         if !self.verdict.isEmpty { writer.text(2, self.verdict) }
         if self.health.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.health.rawValue)) }
+    }
+}
+
+/// A quota of 0 is none.
+public struct NamespaceUsage: WireMessage {
+    /// Workflows, standalone activities and standalone operations.
+    public var runningCount: Int64
+    public var runningQuota: Int64
+    /// The histories of running and ended runs.
+    public var storedByteCount: Int64
+    public var storedByteQuota: Int64
+    public var callsPerSecondQuota: Int64
+
+    public init(runningCount: Int64 = 0, runningQuota: Int64 = 0, storedByteCount: Int64 = 0, storedByteQuota: Int64 = 0, callsPerSecondQuota: Int64 = 0) {
+        self.runningCount = runningCount
+        self.runningQuota = runningQuota
+        self.storedByteCount = storedByteCount
+        self.storedByteQuota = storedByteQuota
+        self.callsPerSecondQuota = callsPerSecondQuota
+    }
+}
+
+extension NamespaceUsage: ProtobufMessage {
+    public typealias Raw = Raftoral__NamespaceUsage
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__namespace_usage__init(raw) }
+    public static var protobufName: StaticString { "raftoral.NamespaceUsage" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__namespace_usage__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runningCount: raw.pointee.running_count,
+            runningQuota: raw.pointee.running_quota,
+            storedByteCount: raw.pointee.stored_byte_count,
+            storedByteQuota: raw.pointee.stored_byte_quota,
+            callsPerSecondQuota: raw.pointee.calls_per_second_quota)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.callsPerSecondQuota != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.callsPerSecondQuota)) }
+        if self.storedByteQuota != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.storedByteQuota)) }
+        if self.storedByteCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.storedByteCount)) }
+        if self.runningQuota != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.runningQuota)) }
+        if self.runningCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.runningCount)) }
     }
 }
 

@@ -2772,6 +2772,153 @@ extension SetLimitResponse: ProtobufMessage {
     }
 }
 
+public struct SetNamespaceLimitsRequest: WireMessage {
+    /// Empty: default.
+    public var namespace: String
+    /// By names such as `running`; 0 restores the default, and the others stay.
+    public var limits: [String: Int64]
+
+    public init(namespace: String = "", limits: [String: Int64] = [:]) {
+        self.namespace = namespace
+        self.limits = limits
+    }
+}
+
+extension SetNamespaceLimitsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SetNamespaceLimitsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__set_namespace_limits_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SetNamespaceLimitsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__set_namespace_limits_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SetNamespaceLimitsRequest.namespace"),
+            limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.SetNamespaceLimitsRequest.limits"), entry.pointee.value) })
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.limits.isEmpty { for (key, element) in FieldWriter.descending(self.limits) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct SetNamespaceLimitsResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension SetNamespaceLimitsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__SetNamespaceLimitsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__set_namespace_limits_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SetNamespaceLimitsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__set_namespace_limits_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
+public struct GetNamespaceUsageRequest: WireMessage {
+    /// Empty: default.
+    public var namespace: String
+    /// Not 0: count the runs that this retention would delete at once.
+    public var retentionSeconds: Int64
+
+    public init(namespace: String = "", retentionSeconds: Int64 = 0) {
+        self.namespace = namespace
+        self.retentionSeconds = retentionSeconds
+    }
+}
+
+extension GetNamespaceUsageRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__GetNamespaceUsageRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_namespace_usage_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetNamespaceUsageRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_namespace_usage_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetNamespaceUsageRequest.namespace"),
+            retentionSeconds: raw.pointee.retention_seconds)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.retentionSeconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.retentionSeconds)) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct GetNamespaceUsageResponse: WireMessage {
+    /// Workflows, standalone activities and standalone operations.
+    public var runningCount: Int64
+    /// The histories of running and ended runs.
+    public var storedByteCount: Int64
+    /// All that apply, also the defaults.
+    public var limits: [String: Int64]
+    /// Under `retention_seconds`.
+    public var expiringCount: Int64
+
+    public init(runningCount: Int64 = 0, storedByteCount: Int64 = 0, limits: [String: Int64] = [:], expiringCount: Int64 = 0) {
+        self.runningCount = runningCount
+        self.storedByteCount = storedByteCount
+        self.limits = limits
+        self.expiringCount = expiringCount
+    }
+}
+
+extension GetNamespaceUsageResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__GetNamespaceUsageResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_namespace_usage_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetNamespaceUsageResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_namespace_usage_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runningCount: raw.pointee.running_count,
+            storedByteCount: raw.pointee.stored_byte_count,
+            limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.GetNamespaceUsageResponse.limits"), entry.pointee.value) },
+            expiringCount: raw.pointee.expiring_count)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.expiringCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.expiringCount)) }
+        if !self.limits.isEmpty { for (key, element) in FieldWriter.descending(self.limits) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
+        if self.storedByteCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.storedByteCount)) }
+        if self.runningCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.runningCount)) }
+    }
+}
+
 public struct ListLimitsRequest: WireMessage {
     /// Empty: default.
     public var namespace: String
@@ -4836,6 +4983,8 @@ public enum WorkflowServicePath {
     public static let delete = "/raftoral.WorkflowService/DeleteWorkflow"
     public static let setLimit = "/raftoral.WorkflowService/SetLimit"
     public static let listLimits = "/raftoral.WorkflowService/ListLimits"
+    public static let setNamespaceLimits = "/raftoral.WorkflowService/SetNamespaceLimits"
+    public static let getNamespaceUsage = "/raftoral.WorkflowService/GetNamespaceUsage"
 }
 
 extension StartWorkflowRequest: MethodRequest {
@@ -4913,6 +5062,18 @@ extension SetLimitRequest: MethodRequest {
 extension ListLimitsRequest: MethodRequest {
     package typealias Answer = ListLimitsResponse
     package static var methodPath: String { WorkflowServicePath.listLimits }
+    package var requestedNamespace: String { namespace }
+}
+
+extension SetNamespaceLimitsRequest: MethodRequest {
+    package typealias Answer = SetNamespaceLimitsResponse
+    package static var methodPath: String { WorkflowServicePath.setNamespaceLimits }
+    package var requestedNamespace: String { namespace }
+}
+
+extension GetNamespaceUsageRequest: MethodRequest {
+    package typealias Answer = GetNamespaceUsageResponse
+    package static var methodPath: String { WorkflowServicePath.getNamespaceUsage }
     package var requestedNamespace: String { namespace }
 }
 

@@ -4,7 +4,7 @@ import { FUNCTION_QUEUE } from "./api.js";
 import { bulk } from "./bulk.js";
 import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
-import { count, int, plural, quote, words } from "./format.js";
+import { bytes, count, int, plural, quote, words } from "./format.js";
 import { copyable, countLink, dotted, empty, explanation, id, link, muted, name, notes, table, verdict, when } from "./parts.js";
 import { href, isDown, runHref, shared } from "./visit.js";
 
@@ -21,7 +21,7 @@ const WAITS = {
  */
 const SUBJECTS = {
   "callback fails": "callback", "callback lost": "callback", "schedule stopped": "schedule", "runs fail": "failed run",
-  "near limit": "workflow", terminated: "terminated workflow",
+  "near limit": "workflow", terminated: "terminated workflow", quota: "namespace",
 };
 
 /** @param {string} verb @param {string | undefined} origin @param {boolean} dismisses */
@@ -106,6 +106,16 @@ function typeRow(type) {
   };
 }
 
+/**
+ * What the namespace uses, beside its quotas.
+ * @param {NamespaceUsage} usage
+ */
+const usageLine = ({ runningCount, runningQuota, storedByteCount, storedByteQuota, callsPerSecondQuota }) =>
+  h("p.usage", muted("Usage: "), dotted(
+    `${count(runningCount)}${runningQuota ? ` of ${count(runningQuota)}` : ""} running`,
+    `${bytes(storedByteCount)}${storedByteQuota ? ` of ${bytes(storedByteQuota)}` : ""} stored`,
+    callsPerSecondQuota && `at most ${plural(callsPerSecondQuota, "call")} a second`));
+
 const firstSteps = () => empty("No workflows yet",
   h("p", "Workers and clients of Temporal's SDKs connect to this address:"), copyable(`export TEMPORAL_ADDRESS=${location.host}`),
   h("p", "Or try a workflow that comes with the program:"),
@@ -130,6 +140,7 @@ export const overview = () => () => {
       h("p", link(href("workflows", { status: "Stuck" }), plural(rest.omittedProblemCount, "further problem"))),
     waiting && h("p.waiting", muted("Waiting normally: "), dotted(...waiting.map(({ reason, count: total, query }) =>
       link(href("workflows", { q: query }), h("strong", count(total)), ` ${WAITS[words(reason, "REASON")] ?? words(reason, "REASON")}`)))),
+    rest.usage && Object.keys(rest.usage).length > 0 && usageLine(rest.usage),
     types ? table("types", ["Type.main.wide", "Running.number", "Stuck.number", "Completed.number", "Failed.number", "Last hour.number"],
       types.map(typeRow)) : !isDown() && !rest.runningActivityCount && firstSteps(),
     Boolean(rest.omittedTypeCount) && h("p.muted", `and ${plural(rest.omittedTypeCount, "further type")}`),

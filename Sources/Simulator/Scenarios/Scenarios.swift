@@ -68,6 +68,8 @@ public enum ScenarioKind: Sendable {
     case stoppedJob
     /// A handler completes a Nexus operation over HTTP.
     case completion
+    /// A namespace reaches its quotas of running workflows and stored bytes.
+    case quotas
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
@@ -76,7 +78,7 @@ public enum ScenarioKind: Sendable {
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
         .schedule, .urls,
         .children, .cancellation, .attributes, .cron, .reset, .withStart, .controls, .standaloneEnds, .registry,
-        .overlap, .jobs, .stall, .stoppedJob, .completion,
+        .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -112,6 +114,7 @@ public enum ScenarioKind: Sendable {
         case .stall: Script(client, rule: StallScenario.rule, write: StallScenario.write)
         case .stoppedJob: Script(client, rule: StoppedJobScenario.rule, write: StoppedJobScenario.write)
         case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
+        case .quotas: Script(client, rule: QuotaScenario.rule, write: QuotaScenario.write)
         }
     }
 }

@@ -10,6 +10,7 @@ extension CommandRejection {
             case .unknownRun, .unknownTimer: .notFound
             case .runEnded, .runStalled, .staleEpoch, .positionConflict, .timerNotDue: .failedPrecondition
             case .limitExceeded(let limit, _, _): limit.isOfTheRequest ? .invalidArgument : .resourceExhausted
+            case .quotaReached: .resourceExhausted
             case .superseded: .aborted
             case .invalid: .invalidArgument
             }

@@ -7,6 +7,7 @@ struct RunBatches {
     /// What a batch has done. Sendable, because the store's thread writes it, and the loop reads it only after the batch has ended.
     private final class Outcome: @unchecked Sendable {
         var deletedCounts: [WorkflowStatus: Int] = [:]
+        var freedByteCounts: [Namespace.Number: Int64] = [:]
         var oldestEnds: [Namespace.Number: Int64?] = [:]
         var hasMore = false
     }
@@ -56,8 +57,9 @@ struct RunBatches {
                 }
                 try writer.deleteNamespaces(&budget)
                 try writer.finish()
+                try database.execute(UsageRows.confirmation, [])
             }
-            outcome.deletedCounts = writer.deletedCounts
+            (outcome.deletedCounts, outcome.freedByteCounts) = (writer.deletedCounts, writer.freedByteCounts)
             outcome.hasMore = hasFreePages || budget.isSpent
         }
     }
@@ -65,6 +67,7 @@ struct RunBatches {
     mutating func didStore(_ engine: ExecutionMachine) {
         hasMore = outcome.hasMore
         engine.namespaces.didPurge(leaving: outcome.oldestEnds, at: milliseconds)
+        engine.didFree(outcome.freedByteCounts)
         engine.didStore(deletedCounts: outcome.deletedCounts)
     }
 }

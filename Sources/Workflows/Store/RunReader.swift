@@ -165,6 +165,7 @@ package struct RunReader {
                 (LogIndex($0.number(0)), RunOwner(node: NodeID($0.number(1)), incarnation: Incarnation($0.number(2)))))
         }
         try SlotRows.read(into: &totals, from: database)
+        try UsageRows.read(into: &totals, from: database)
         for namespace in namespaces { totals.oldestEnds[namespace] = try oldestEnd(in: namespace) }
         totals.firstDeadline = try deadlines(from: .init(milliseconds: .min, run: 0), count: 1).first
         return totals

@@ -44,7 +44,8 @@ package enum RunTables {
         """
 
     static func tables(indexes: [any RunIndex.Type]) -> Tables {
-        var tables = Tables(creation: creation + WaitRows.creation + RecentEnds.creation, removal: "")
+        var tables = Tables(
+            creation: creation + WaitRows.creation + RecentEnds.creation + UsageRows.creation, removal: "")
         tables.salvage = { source, target throws(StorageError) in
             try RunSalvage(target: target, indexes: indexes).copy(from: source)
         }

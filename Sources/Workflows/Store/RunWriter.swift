@@ -21,10 +21,13 @@ package struct RunWriter {
     private var slots = SlotRows()
     private var waits = WaitRows()
     private var ends = RecentEnds()
+    private var usage = UsageRows()
     /// They tell which Swift workflows are near a limit.
     var limits = WorkflowLimits()
     /// Of the ended runs that it has deleted.
     private(set) var deletedCounts: [WorkflowStatus: Int] = [:]
+    /// The size of the histories that it has deleted.
+    private(set) var freedByteCounts: [Namespace.Number: Int64] = [:]
 
     package init(_ database: StateDatabase, indexes: [any RunIndex.Type]) {
         (self.database, self.indexes) = (database, indexes)
@@ -75,6 +78,7 @@ package struct RunWriter {
         case state.status: try database.execute(Self.change, changing + [index])
         default: try database.execute(Self.ending, end + changing + [index])
         }
+        usage.add(Int64(stored.events.bytes.count), to: state.namespace)
         if state.kind == .activity, let old { try updateOptions(of: index, from: old, to: state) }
         if state.isDeleted, !isActive { return try delete(stored.index) }
         try write(stored.events, of: index)
@@ -182,6 +186,7 @@ package struct RunWriter {
         try slots.write(to: database)
         try waits.finish(in: database)
         try ends.finish(in: database)
+        try usage.write(to: database)
     }
 
     // MARK: - Deleting
@@ -242,11 +247,12 @@ package struct RunWriter {
     private mutating func delete(_ run: LogIndex) throws(StorageError) {
         let index = StateValue.index(run)
         let row = try database.first(
-            "SELECT namespace, type, status, workflow_id, closed_ms FROM run_states WHERE run = ?", [index]
+            "SELECT namespace, type, status, workflow_id, closed_ms, history_bytes FROM run_states WHERE run = ?",
+            [index]
         ) {
             (
                 counted: Counted(namespace: $0.integer(0), type: UTF8Key($0.text(1)), status: $0.integer(2)),
-                id: $0.text(3), end: $0.integer(4)
+                id: $0.text(3), end: $0.integer(4), byteCount: $0.integer(5)
             )
         }
         guard let row else { return }
@@ -262,6 +268,9 @@ package struct RunWriter {
             """, .integer(row.counted.namespace), .text(row.id), .integer(row.end), index)
         for other in indexes { try other.remove(run, in: database) }
         counts[row.counted, default: 0] -= 1
+        let namespace = RunSection(clamping: row.counted.namespace).namespace
+        usage.add(-row.byteCount, to: namespace)
+        freedByteCounts[namespace, default: 0] += row.byteCount
         let status = Temporal.WorkflowExecutionStatus(rawValue: Int32(clamping: row.counted.status))
         try waits.write(nil, at: index, awaitedMessage: nil, wasRunning: status == .running, in: database)
         if status != .running { deletedCounts[status.workflowStatus, default: 0] += 1 }

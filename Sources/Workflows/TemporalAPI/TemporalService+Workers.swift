@@ -173,9 +173,16 @@ extension TemporalService {
     ) {
         let end = ExecutionCommand.endActivity(
             target: target, identity: identity, outcome: outcome, content: content, heartbeatDetails: heartbeatDetails)
-        guard let response, content.count > Validation.payloadByteCountMax else { return execute(end, for: call) }
-        let replacement = Temporal.Failure.tooLarge(content, isRetryable: false).encoded()
-        execute(end, for: call) { _ in response(replacement) }
+        guard let response, content.count > runLimits.payloadByteCount else { return execute(end, for: call) }
+        dispatcher.propose(end, in: namespace) { result in
+            guard call.succeeded(result) != nil else { return }
+            // The run may have begun with a higher limit.
+            let run =
+                target.token.flatMap { engine.run($0.run) }
+                ?? engine.run(workflowID: target.workflowID, runID: target.runID, in: namespaceNumber)
+            if let run, content.count <= run.limits.payloadByteCount { return call.respond([]) }
+            call.respond(response(Temporal.Failure.tooLarge(content, isRetryable: false).encoded()).encoded())
+        }
     }
 }
 

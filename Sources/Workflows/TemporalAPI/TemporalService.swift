@@ -24,7 +24,7 @@ package struct TemporalService: NamespaceService {
     // MARK: - Starting
 
     func startWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.StartWorkflowExecutionRequest) {
-        guard call.accept(unless: Validation.start(request)) else { return }
+        guard call.accept(unless: Validation.start(request, runLimits)) else { return }
         let request = prepared(request)
         execute(.init(runID: node.makeRunID(), request: request), for: call) { result in
             guard case .started(let index, let runID, let isNew, let task) = result else { return nil }
@@ -39,9 +39,9 @@ package struct TemporalService: NamespaceService {
     }
 
     func signalWithStart(_ call: any ServiceCall, _ request: Temporal.SignalWithStartWorkflowExecutionRequest) {
-        guard call.accept(unless: Validation.start(request.start)) else { return }
+        guard call.accept(unless: Validation.start(request.start, runLimits)) else { return }
         let start = prepared(request.start)
-        guard call.accept(unless: Validation.signal(request.signal)) else { return }
+        guard call.accept(unless: Validation.signal(request.signal, runLimits)) else { return }
         guard request.workflowIDConflictPolicy != .fail else {
             return call.fail(
                 .invalidArgument,
@@ -121,7 +121,7 @@ package struct TemporalService: NamespaceService {
 
     func signalWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.SignalWorkflowExecutionRequest) {
         guard call.accept(request.workflowExecution) else { return }
-        guard call.accept(unless: Validation.signal(request)) else { return }
+        guard call.accept(unless: Validation.signal(request, runLimits)) else { return }
         execute(.signal(request: request), for: call) { _ in
             var execution = request.workflowExecution ?? .init()
             if execution.runID.isEmpty {
@@ -156,7 +156,8 @@ package struct TemporalService: NamespaceService {
         guard let query = request.query else { return call.fail(.invalidArgument, "Query is not set on request.") }
         guard !query.queryType.isEmpty else { return call.fail(.invalidArgument, "QueryType is not set on request.") }
         let size = query.queryArgs.count + query.header.count
-        guard call.accept(unless: Validation.name(query.queryType, "QueryType") ?? Validation.payload(size)) else {
+        guard call.accept(unless: Validation.name(query.queryType, "QueryType") ?? Validation.payload(size, runLimits))
+        else {
             return
         }
         workflows.read(request.execution, in: namespace, for: call) { run in

@@ -184,7 +184,9 @@ struct NexusRoutes {
         } catch {
             throw GRPCStatus(.invalidArgument, "the body cannot be read: \(error)")
         }
-        if let problem = Validation.payload(payload.count, "Input") { throw GRPCStatus(.invalidArgument, problem) }
+        if let problem = Validation.payload(payload.count, .standard, "Input") {
+            throw GRPCStatus(.invalidArgument, problem)
+        }
         // A request that is forwarded again after a change of leader must start nothing twice.
         let id = head[NexusHeader.requestID].flatMap { $0.isEmpty ? nil : $0 } ?? workflows.node.makeRequestID()
         request.variant = .startOperation(

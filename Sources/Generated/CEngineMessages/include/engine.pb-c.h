@@ -40,6 +40,8 @@ typedef struct Raftoral__Engine__MachineState Raftoral__Engine__MachineState;
 typedef struct Raftoral__Engine__NamespaceRecord Raftoral__Engine__NamespaceRecord;
 typedef struct Raftoral__Engine__NamespaceRecord__DataEntry Raftoral__Engine__NamespaceRecord__DataEntry;
 typedef struct Raftoral__Engine__NamespaceRecord__SearchAttributesEntry Raftoral__Engine__NamespaceRecord__SearchAttributesEntry;
+typedef struct Raftoral__Engine__NamespaceRecord__LimitsEntry Raftoral__Engine__NamespaceRecord__LimitsEntry;
+typedef struct Raftoral__Engine__RunLimits Raftoral__Engine__RunLimits;
 typedef struct Raftoral__Engine__QueueSettings Raftoral__Engine__QueueSettings;
 typedef struct Raftoral__Engine__ConfigureQueue Raftoral__Engine__ConfigureQueue;
 typedef struct Raftoral__Engine__Slot Raftoral__Engine__Slot;
@@ -58,6 +60,8 @@ typedef struct Raftoral__Engine__EndBatch Raftoral__Engine__EndBatch;
 typedef struct Raftoral__Engine__RegisterNamespace Raftoral__Engine__RegisterNamespace;
 typedef struct Raftoral__Engine__UpdateNamespace Raftoral__Engine__UpdateNamespace;
 typedef struct Raftoral__Engine__UpdateNamespace__DataEntry Raftoral__Engine__UpdateNamespace__DataEntry;
+typedef struct Raftoral__Engine__LimitNamespace Raftoral__Engine__LimitNamespace;
+typedef struct Raftoral__Engine__LimitNamespace__LimitsEntry Raftoral__Engine__LimitNamespace__LimitsEntry;
 typedef struct Raftoral__Engine__DeleteNamespace Raftoral__Engine__DeleteNamespace;
 typedef struct Raftoral__Engine__DeleteExecution Raftoral__Engine__DeleteExecution;
 typedef struct Raftoral__Engine__ParkFunction Raftoral__Engine__ParkFunction;
@@ -206,7 +210,8 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_START_BATCH = 43,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_BATCH_STEP = 44,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_BATCH = 45,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_REPORT_TROUBLE = 46
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_REPORT_TROUBLE = 46,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_LIMIT_NAMESPACE = 170
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -400,6 +405,10 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__ReportTrouble *report_trouble;
+    /*
+     * from protocol level 8 on
+     */
+    Raftoral__Engine__LimitNamespace *limit_namespace;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -631,6 +640,17 @@ struct  Raftoral__Engine__NamespaceRecord__SearchAttributesEntry
     , (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__INDEXED_VALUE_TYPE__INDEXED_VALUE_TYPE_UNSPECIFIED }
 
 
+struct  Raftoral__Engine__NamespaceRecord__LimitsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  int64_t value;
+};
+#define RAFTORAL__ENGINE__NAMESPACE_RECORD__LIMITS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__limits_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
 struct  Raftoral__Engine__NamespaceRecord
 {
   ProtobufCMessage base;
@@ -663,10 +683,40 @@ struct  Raftoral__Engine__NamespaceRecord
    */
   size_t n_queues;
   Raftoral__Engine__QueueSettings **queues;
+  /*
+   * From protocol level 8 on.
+   */
+  /*
+   * the quotas and limits that an admin has set, by their names
+   */
+  size_t n_limits;
+  Raftoral__Engine__NamespaceRecord__LimitsEntry **limits;
+  /*
+   * of its histories, when they last crossed the quota or a limit was set
+   */
+  int64_t reported_byte_count;
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0,NULL, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0 }
+
+
+/*
+ * The limits of a run whose namespace does not have the defaults.
+ */
+struct  Raftoral__Engine__RunLimits
+{
+  ProtobufCMessage base;
+  int64_t payload_byte_count;
+  int64_t event_count;
+  int64_t history_byte_count;
+  int64_t signal_count;
+  int64_t update_count;
+  int64_t open_update_count;
+};
+#define RAFTORAL__ENGINE__RUN_LIMITS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__run_limits__descriptor) \
+    , 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -1080,6 +1130,38 @@ struct  Raftoral__Engine__UpdateNamespace
 #define RAFTORAL__ENGINE__UPDATE_NAMESPACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__update_namespace__descriptor) \
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+
+
+struct  Raftoral__Engine__LimitNamespace__LimitsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  int64_t value;
+};
+#define RAFTORAL__ENGINE__LIMIT_NAMESPACE__LIMITS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__limit_namespace__limits_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * Changes quotas and limits of the namespace of the entry. Without any, it only reports the size.
+ */
+struct  Raftoral__Engine__LimitNamespace
+{
+  ProtobufCMessage base;
+  /*
+   * is merged; 0 stands for the default
+   */
+  size_t n_limits;
+  Raftoral__Engine__LimitNamespace__LimitsEntry **limits;
+  /*
+   * of its histories, on the proposer's node
+   */
+  int64_t stored_byte_count;
+};
+#define RAFTORAL__ENGINE__LIMIT_NAMESPACE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__limit_namespace__descriptor) \
+    , 0,NULL, 0 }
 
 
 /*
@@ -1613,6 +1695,12 @@ typedef enum {
 } Raftoral__Engine__ExecutionState__VersioningBoxCase;
 
 typedef enum {
+  RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET = 0,
+  RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX_LIMITS = 170
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__CASE)
+} Raftoral__Engine__ExecutionState__LimitsBoxCase;
+
+typedef enum {
   RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET = 0,
   RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_ACTIVITY = 70,
   RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE_OPERATION = 110
@@ -1821,6 +1909,10 @@ struct  Raftoral__Engine__ExecutionState
   union {
     Raftoral__Engine__RunVersioning *versioning;
   };
+  Raftoral__Engine__ExecutionState__LimitsBoxCase limits_box_case;
+  union {
+    Raftoral__Engine__RunLimits *limits;
+  };
   Raftoral__Engine__ExecutionState__StandaloneCase standalone_case;
   union {
     Raftoral__Engine__StandaloneActivity *activity;
@@ -1829,7 +1921,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -2439,6 +2531,9 @@ void   raftoral__engine__namespace_record__data_entry__init
 /* Raftoral__Engine__NamespaceRecord__SearchAttributesEntry methods */
 void   raftoral__engine__namespace_record__search_attributes_entry__init
                      (Raftoral__Engine__NamespaceRecord__SearchAttributesEntry         *message);
+/* Raftoral__Engine__NamespaceRecord__LimitsEntry methods */
+void   raftoral__engine__namespace_record__limits_entry__init
+                     (Raftoral__Engine__NamespaceRecord__LimitsEntry         *message);
 /* Raftoral__Engine__NamespaceRecord methods */
 void   raftoral__engine__namespace_record__init
                      (Raftoral__Engine__NamespaceRecord         *message);
@@ -2457,6 +2552,25 @@ Raftoral__Engine__NamespaceRecord *
                       const uint8_t       *data);
 void   raftoral__engine__namespace_record__free_unpacked
                      (Raftoral__Engine__NamespaceRecord *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__RunLimits methods */
+void   raftoral__engine__run_limits__init
+                     (Raftoral__Engine__RunLimits         *message);
+size_t raftoral__engine__run_limits__get_packed_size
+                     (const Raftoral__Engine__RunLimits   *message);
+size_t raftoral__engine__run_limits__pack
+                     (const Raftoral__Engine__RunLimits   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__run_limits__pack_to_buffer
+                     (const Raftoral__Engine__RunLimits   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__RunLimits *
+       raftoral__engine__run_limits__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__run_limits__free_unpacked
+                     (Raftoral__Engine__RunLimits *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__QueueSettings methods */
 void   raftoral__engine__queue_settings__init
@@ -2783,6 +2897,28 @@ Raftoral__Engine__UpdateNamespace *
                       const uint8_t       *data);
 void   raftoral__engine__update_namespace__free_unpacked
                      (Raftoral__Engine__UpdateNamespace *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__LimitNamespace__LimitsEntry methods */
+void   raftoral__engine__limit_namespace__limits_entry__init
+                     (Raftoral__Engine__LimitNamespace__LimitsEntry         *message);
+/* Raftoral__Engine__LimitNamespace methods */
+void   raftoral__engine__limit_namespace__init
+                     (Raftoral__Engine__LimitNamespace         *message);
+size_t raftoral__engine__limit_namespace__get_packed_size
+                     (const Raftoral__Engine__LimitNamespace   *message);
+size_t raftoral__engine__limit_namespace__pack
+                     (const Raftoral__Engine__LimitNamespace   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__limit_namespace__pack_to_buffer
+                     (const Raftoral__Engine__LimitNamespace   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__LimitNamespace *
+       raftoral__engine__limit_namespace__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__limit_namespace__free_unpacked
+                     (Raftoral__Engine__LimitNamespace *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__DeleteNamespace methods */
 void   raftoral__engine__delete_namespace__init
@@ -3775,8 +3911,14 @@ typedef void (*Raftoral__Engine__NamespaceRecord__DataEntry_Closure)
 typedef void (*Raftoral__Engine__NamespaceRecord__SearchAttributesEntry_Closure)
                  (const Raftoral__Engine__NamespaceRecord__SearchAttributesEntry *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__NamespaceRecord__LimitsEntry_Closure)
+                 (const Raftoral__Engine__NamespaceRecord__LimitsEntry *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__NamespaceRecord_Closure)
                  (const Raftoral__Engine__NamespaceRecord *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__RunLimits_Closure)
+                 (const Raftoral__Engine__RunLimits *message,
                   void *closure_data);
 typedef void (*Raftoral__Engine__QueueSettings_Closure)
                  (const Raftoral__Engine__QueueSettings *message,
@@ -3831,6 +3973,12 @@ typedef void (*Raftoral__Engine__UpdateNamespace__DataEntry_Closure)
                   void *closure_data);
 typedef void (*Raftoral__Engine__UpdateNamespace_Closure)
                  (const Raftoral__Engine__UpdateNamespace *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__LimitNamespace__LimitsEntry_Closure)
+                 (const Raftoral__Engine__LimitNamespace__LimitsEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__LimitNamespace_Closure)
+                 (const Raftoral__Engine__LimitNamespace *message,
                   void *closure_data);
 typedef void (*Raftoral__Engine__DeleteNamespace_Closure)
                  (const Raftoral__Engine__DeleteNamespace *message,
@@ -4009,6 +4157,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__machine_state__descrip
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__data_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__search_attributes_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__run_limits__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__slot__descriptor;
@@ -4027,6 +4177,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__end_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__register_namespace__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__update_namespace__data_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__limit_namespace__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__limit_namespace__limits_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_namespace__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__park_function__descriptor;

@@ -17,6 +17,7 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Raftoral__GetOverviewRequest Raftoral__GetOverviewRequest;
 typedef struct Raftoral__GetOverviewResponse Raftoral__GetOverviewResponse;
+typedef struct Raftoral__NamespaceUsage Raftoral__NamespaceUsage;
 typedef struct Raftoral__Problem Raftoral__Problem;
 typedef struct Raftoral__WaitCount Raftoral__WaitCount;
 typedef struct Raftoral__TypeReport Raftoral__TypeReport;
@@ -103,6 +104,10 @@ typedef enum _Raftoral__WaitReason {
    * runs that the cluster has terminated for a limit
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_TERMINATED = 156,
+  /*
+   * a namespace that refuses starts, because it has reached a quota
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_QUOTA = 157,
   /*
    * Waiting normally.
    */
@@ -236,10 +241,37 @@ struct  Raftoral__GetOverviewResponse
    * of the caller in the namespace: reader, operator or admin
    */
   char *role;
+  /*
+   * none: the request is for all namespaces
+   */
+  Raftoral__NamespaceUsage *usage;
 };
 #define RAFTORAL__GET_OVERVIEW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_overview_response__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * A quota of 0 is none.
+ */
+struct  Raftoral__NamespaceUsage
+{
+  ProtobufCMessage base;
+  /*
+   * workflows, standalone activities and standalone operations
+   */
+  int64_t running_count;
+  int64_t running_quota;
+  /*
+   * the histories of running and ended runs
+   */
+  int64_t stored_byte_count;
+  int64_t stored_byte_quota;
+  int64_t calls_per_second_quota;
+};
+#define RAFTORAL__NAMESPACE_USAGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_usage__descriptor) \
+    , 0, 0, 0, 0, 0 }
 
 
 /*
@@ -808,6 +840,25 @@ Raftoral__GetOverviewResponse *
 void   raftoral__get_overview_response__free_unpacked
                      (Raftoral__GetOverviewResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__NamespaceUsage methods */
+void   raftoral__namespace_usage__init
+                     (Raftoral__NamespaceUsage         *message);
+size_t raftoral__namespace_usage__get_packed_size
+                     (const Raftoral__NamespaceUsage   *message);
+size_t raftoral__namespace_usage__pack
+                     (const Raftoral__NamespaceUsage   *message,
+                      uint8_t             *out);
+size_t raftoral__namespace_usage__pack_to_buffer
+                     (const Raftoral__NamespaceUsage   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__NamespaceUsage *
+       raftoral__namespace_usage__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__namespace_usage__free_unpacked
+                     (Raftoral__NamespaceUsage *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Problem methods */
 void   raftoral__problem__init
                      (Raftoral__Problem         *message);
@@ -1253,6 +1304,9 @@ typedef void (*Raftoral__GetOverviewRequest_Closure)
 typedef void (*Raftoral__GetOverviewResponse_Closure)
                  (const Raftoral__GetOverviewResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__NamespaceUsage_Closure)
+                 (const Raftoral__NamespaceUsage *message,
+                  void *closure_data);
 typedef void (*Raftoral__Problem_Closure)
                  (const Raftoral__Problem *message,
                   void *closure_data);
@@ -1398,6 +1452,7 @@ extern const ProtobufCEnumDescriptor    raftoral__wait_reason__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__health__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__namespace_usage__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__problem__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__wait_count__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__type_report__descriptor;

@@ -76,6 +76,12 @@ typedef struct Raftoral__DeleteWorkflowResponse Raftoral__DeleteWorkflowResponse
 typedef struct Raftoral__RunningLimit Raftoral__RunningLimit;
 typedef struct Raftoral__SetLimitRequest Raftoral__SetLimitRequest;
 typedef struct Raftoral__SetLimitResponse Raftoral__SetLimitResponse;
+typedef struct Raftoral__SetNamespaceLimitsRequest Raftoral__SetNamespaceLimitsRequest;
+typedef struct Raftoral__SetNamespaceLimitsRequest__LimitsEntry Raftoral__SetNamespaceLimitsRequest__LimitsEntry;
+typedef struct Raftoral__SetNamespaceLimitsResponse Raftoral__SetNamespaceLimitsResponse;
+typedef struct Raftoral__GetNamespaceUsageRequest Raftoral__GetNamespaceUsageRequest;
+typedef struct Raftoral__GetNamespaceUsageResponse Raftoral__GetNamespaceUsageResponse;
+typedef struct Raftoral__GetNamespaceUsageResponse__LimitsEntry Raftoral__GetNamespaceUsageResponse__LimitsEntry;
 typedef struct Raftoral__ListLimitsRequest Raftoral__ListLimitsRequest;
 typedef struct Raftoral__ListLimitsResponse Raftoral__ListLimitsResponse;
 typedef struct Raftoral__LimitUsage Raftoral__LimitUsage;
@@ -1628,6 +1634,98 @@ struct  Raftoral__SetLimitResponse
 #define RAFTORAL__SET_LIMIT_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__set_limit_response__descriptor) \
      }
+
+
+struct  Raftoral__SetNamespaceLimitsRequest__LimitsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  int64_t value;
+};
+#define RAFTORAL__SET_NAMESPACE_LIMITS_REQUEST__LIMITS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__set_namespace_limits_request__limits_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__SetNamespaceLimitsRequest
+{
+  ProtobufCMessage base;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+  /*
+   * by names such as `running`; 0 restores the default, and the others stay
+   */
+  size_t n_limits;
+  Raftoral__SetNamespaceLimitsRequest__LimitsEntry **limits;
+};
+#define RAFTORAL__SET_NAMESPACE_LIMITS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__set_namespace_limits_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Raftoral__SetNamespaceLimitsResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__SET_NAMESPACE_LIMITS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__set_namespace_limits_response__descriptor) \
+     }
+
+
+struct  Raftoral__GetNamespaceUsageRequest
+{
+  ProtobufCMessage base;
+  /*
+   * empty: default
+   */
+  char *namespace_;
+  /*
+   * not 0: count the runs that this retention would delete at once
+   */
+  int64_t retention_seconds;
+};
+#define RAFTORAL__GET_NAMESPACE_USAGE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_namespace_usage_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__GetNamespaceUsageResponse__LimitsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  int64_t value;
+};
+#define RAFTORAL__GET_NAMESPACE_USAGE_RESPONSE__LIMITS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_namespace_usage_response__limits_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__GetNamespaceUsageResponse
+{
+  ProtobufCMessage base;
+  /*
+   * workflows, standalone activities and standalone operations
+   */
+  int64_t running_count;
+  /*
+   * the histories of running and ended runs
+   */
+  int64_t stored_byte_count;
+  /*
+   * all that apply, also the defaults
+   */
+  size_t n_limits;
+  Raftoral__GetNamespaceUsageResponse__LimitsEntry **limits;
+  /*
+   * under `retention_seconds`
+   */
+  int64_t expiring_count;
+};
+#define RAFTORAL__GET_NAMESPACE_USAGE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_namespace_usage_response__descriptor) \
+    , 0, 0, 0,NULL, 0 }
 
 
 struct  Raftoral__ListLimitsRequest
@@ -3634,6 +3732,88 @@ Raftoral__SetLimitResponse *
 void   raftoral__set_limit_response__free_unpacked
                      (Raftoral__SetLimitResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__SetNamespaceLimitsRequest__LimitsEntry methods */
+void   raftoral__set_namespace_limits_request__limits_entry__init
+                     (Raftoral__SetNamespaceLimitsRequest__LimitsEntry         *message);
+/* Raftoral__SetNamespaceLimitsRequest methods */
+void   raftoral__set_namespace_limits_request__init
+                     (Raftoral__SetNamespaceLimitsRequest         *message);
+size_t raftoral__set_namespace_limits_request__get_packed_size
+                     (const Raftoral__SetNamespaceLimitsRequest   *message);
+size_t raftoral__set_namespace_limits_request__pack
+                     (const Raftoral__SetNamespaceLimitsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__set_namespace_limits_request__pack_to_buffer
+                     (const Raftoral__SetNamespaceLimitsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SetNamespaceLimitsRequest *
+       raftoral__set_namespace_limits_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__set_namespace_limits_request__free_unpacked
+                     (Raftoral__SetNamespaceLimitsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SetNamespaceLimitsResponse methods */
+void   raftoral__set_namespace_limits_response__init
+                     (Raftoral__SetNamespaceLimitsResponse         *message);
+size_t raftoral__set_namespace_limits_response__get_packed_size
+                     (const Raftoral__SetNamespaceLimitsResponse   *message);
+size_t raftoral__set_namespace_limits_response__pack
+                     (const Raftoral__SetNamespaceLimitsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__set_namespace_limits_response__pack_to_buffer
+                     (const Raftoral__SetNamespaceLimitsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SetNamespaceLimitsResponse *
+       raftoral__set_namespace_limits_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__set_namespace_limits_response__free_unpacked
+                     (Raftoral__SetNamespaceLimitsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GetNamespaceUsageRequest methods */
+void   raftoral__get_namespace_usage_request__init
+                     (Raftoral__GetNamespaceUsageRequest         *message);
+size_t raftoral__get_namespace_usage_request__get_packed_size
+                     (const Raftoral__GetNamespaceUsageRequest   *message);
+size_t raftoral__get_namespace_usage_request__pack
+                     (const Raftoral__GetNamespaceUsageRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__get_namespace_usage_request__pack_to_buffer
+                     (const Raftoral__GetNamespaceUsageRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetNamespaceUsageRequest *
+       raftoral__get_namespace_usage_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_namespace_usage_request__free_unpacked
+                     (Raftoral__GetNamespaceUsageRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GetNamespaceUsageResponse__LimitsEntry methods */
+void   raftoral__get_namespace_usage_response__limits_entry__init
+                     (Raftoral__GetNamespaceUsageResponse__LimitsEntry         *message);
+/* Raftoral__GetNamespaceUsageResponse methods */
+void   raftoral__get_namespace_usage_response__init
+                     (Raftoral__GetNamespaceUsageResponse         *message);
+size_t raftoral__get_namespace_usage_response__get_packed_size
+                     (const Raftoral__GetNamespaceUsageResponse   *message);
+size_t raftoral__get_namespace_usage_response__pack
+                     (const Raftoral__GetNamespaceUsageResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__get_namespace_usage_response__pack_to_buffer
+                     (const Raftoral__GetNamespaceUsageResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetNamespaceUsageResponse *
+       raftoral__get_namespace_usage_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_namespace_usage_response__free_unpacked
+                     (Raftoral__GetNamespaceUsageResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ListLimitsRequest methods */
 void   raftoral__list_limits_request__init
                      (Raftoral__ListLimitsRequest         *message);
@@ -4769,6 +4949,24 @@ typedef void (*Raftoral__SetLimitRequest_Closure)
 typedef void (*Raftoral__SetLimitResponse_Closure)
                  (const Raftoral__SetLimitResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__SetNamespaceLimitsRequest__LimitsEntry_Closure)
+                 (const Raftoral__SetNamespaceLimitsRequest__LimitsEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__SetNamespaceLimitsRequest_Closure)
+                 (const Raftoral__SetNamespaceLimitsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__SetNamespaceLimitsResponse_Closure)
+                 (const Raftoral__SetNamespaceLimitsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetNamespaceUsageRequest_Closure)
+                 (const Raftoral__GetNamespaceUsageRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetNamespaceUsageResponse__LimitsEntry_Closure)
+                 (const Raftoral__GetNamespaceUsageResponse__LimitsEntry *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetNamespaceUsageResponse_Closure)
+                 (const Raftoral__GetNamespaceUsageResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__ListLimitsRequest_Closure)
                  (const Raftoral__ListLimitsRequest *message,
                   void *closure_data);
@@ -5080,6 +5278,14 @@ struct Raftoral__WorkflowService_Service
                       const Raftoral__ListLimitsRequest *input,
                       Raftoral__ListLimitsResponse_Closure closure,
                       void *closure_data);
+  void (*set_namespace_limits)(Raftoral__WorkflowService_Service *service,
+                               const Raftoral__SetNamespaceLimitsRequest *input,
+                               Raftoral__SetNamespaceLimitsResponse_Closure closure,
+                               void *closure_data);
+  void (*get_namespace_usage)(Raftoral__WorkflowService_Service *service,
+                              const Raftoral__GetNamespaceUsageRequest *input,
+                              Raftoral__GetNamespaceUsageResponse_Closure closure,
+                              void *closure_data);
 };
 typedef void (*Raftoral__WorkflowService_ServiceDestroy)(Raftoral__WorkflowService_Service *);
 void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *service,
@@ -5100,7 +5306,9 @@ void raftoral__workflow_service__init (Raftoral__WorkflowService_Service *servic
       function_prefix__ ## update_workflow,\
       function_prefix__ ## delete_workflow,\
       function_prefix__ ## set_limit,\
-      function_prefix__ ## list_limits  }
+      function_prefix__ ## list_limits,\
+      function_prefix__ ## set_namespace_limits,\
+      function_prefix__ ## get_namespace_usage  }
 void raftoral__workflow_service__start_workflow(ProtobufCService *service,
                                                 const Raftoral__StartWorkflowRequest *input,
                                                 Raftoral__StartWorkflowResponse_Closure closure,
@@ -5153,6 +5361,14 @@ void raftoral__workflow_service__list_limits(ProtobufCService *service,
                                              const Raftoral__ListLimitsRequest *input,
                                              Raftoral__ListLimitsResponse_Closure closure,
                                              void *closure_data);
+void raftoral__workflow_service__set_namespace_limits(ProtobufCService *service,
+                                                      const Raftoral__SetNamespaceLimitsRequest *input,
+                                                      Raftoral__SetNamespaceLimitsResponse_Closure closure,
+                                                      void *closure_data);
+void raftoral__workflow_service__get_namespace_usage(ProtobufCService *service,
+                                                     const Raftoral__GetNamespaceUsageRequest *input,
+                                                     Raftoral__GetNamespaceUsageResponse_Closure closure,
+                                                     void *closure_data);
 typedef struct Raftoral__VariableService_Service Raftoral__VariableService_Service;
 struct Raftoral__VariableService_Service
 {
@@ -5393,6 +5609,12 @@ extern const ProtobufCMessageDescriptor raftoral__delete_workflow_response__desc
 extern const ProtobufCMessageDescriptor raftoral__running_limit__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_limit_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__set_limit_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_request__limits_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__set_namespace_limits_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_namespace_usage_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_namespace_usage_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_namespace_usage_response__limits_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__list_limits_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__list_limits_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__limit_usage__descriptor;

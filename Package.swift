@@ -16,7 +16,7 @@ let imports: KeyValuePairs = [
     "Generated/TemporalMessages": "Protobuf CProtobuf CTemporalMessages",
     "Generated/EngineMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages CEngineMessages",
     "Generated/OperatorMessages": "Protobuf TemporalMessages CProtobuf CTemporalMessages",
-    "Access": "Transport Messages CSignatureShims",
+    "Access": "Transport Messages CSignatureShims Glibc",
     "ObjectStores": "Transport Access Reactor COpenSSL FoundationEssentials Glibc",
     "ClusterClient": "Transport Protobuf Messages",
     "Router": "Transport Protobuf Messages Access DequeModule",

@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import base64
+import json
 import pathlib
 import re
+import subprocess
+import time
+import uuid
 from collections.abc import Sequence
 
 from growth_nodes import run
@@ -16,9 +21,27 @@ def reference_data() -> pathlib.Path:
     return pathlib.Path(run(ROOT / "scripts/reference-data.sh", "temporal").strip())
 
 
-def build_load(folder: pathlib.Path) -> pathlib.Path:
-    run("cc", "-O2", "-D_GNU_SOURCE", "-o", folder / "load", reference_data() / "load.c", "-lnghttp2")
-    return folder / "load"
+def build_load(folder: pathlib.Path, token: str = "") -> pathlib.Path:
+    program = folder / ("load-with-token" if token else "load")
+    bearer = [f'-DTOKEN="{token}"', "-Wl,--wrap=nghttp2_submit_request", ROOT / "Benchmarks/bearer.c"] if token else []
+    run("cc", "-O2", "-D_GNU_SOURCE", "-o", program, reference_data() / "load.c", *bearer, "-lnghttp2")
+    return program
+
+
+def make_jwt(key_set: pathlib.Path) -> str:
+    """Returns a token of about 1,000 bytes with RS256 for the audience `bench`, and writes the JWK set of its key."""
+
+    def encoded(data: bytes) -> str:
+        return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+    key = key_set.with_suffix(".key")
+    run("openssl", "genrsa", "-out", key, 2048)
+    modulus = bytes.fromhex(run("openssl", "rsa", "-in", key, "-noout", "-modulus").partition("=")[2])
+    key_set.write_text(json.dumps({"keys": [{"kty": "RSA", "kid": "1", "n": encoded(modulus), "e": "AQAB"}]}))
+    ids = [str(uuid.uuid4()) for _ in range(9)]
+    claims = {"sub": ids[0], "aud": "bench", "exp": time.time() + 86_400, "permissions": ["default:write"], "groups": ids[1:]}
+    signed = ".".join(encoded(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "1"}, claims))
+    return signed + "." + encoded(subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", key], input=signed.encode()))
 
 
 def load(

@@ -19,7 +19,7 @@ from functools import cached_property, partial
 
 from growth_nodes import SMALL, Failed, Grown, Node, build_grow, run
 from measure import PROGRAMS, ROOT, add_rows, cpu_seconds, isolate, print_circumstances, table, wait_until
-from temporal_load import AT_ONCE, build_load, load
+from temporal_load import AT_ONCE, build_load, load, make_jwt
 from workflow_servers import Running, development_server, postgresql, raftoral
 
 SECONDS = int(os.environ.get("RAFTORAL_BENCH_SECONDS", "5"))
@@ -123,15 +123,25 @@ class Workflows:
 
     def instructions(self) -> None:
         """Without the former program: release 0.2.0 writes no batch in so short a time, so its count would lack that work."""
+        self.count_instructions(OURS, self.load)
+
+    def jwt(self) -> None:
+        """The row `instructions` with a JWT on every call."""
+        keys = self.folder / "keys.json"
+        token = make_jwt(keys)
+        flags = ["--jwks-file", str(keys), "--oidc-audience", "bench"]
+        self.count_instructions(f"{OURS}, JWT of {len(token):,} bytes", build_load(self.folder, token), *flags)
+
+    def count_instructions(self, name: str, generator: pathlib.Path, *flags: str) -> None:
         print(f"Instructions of all threads of one node for a workflow with one activity, {AT_ONCE} at once.")
         bare, counts = self.folder / "bare", self.folder / "callgrind"
         # Debian's valgrind cannot read this compiler's debug information.
         run("strip", "--strip-debug", "-o", bare, self.programs[OURS])
         valgrind = ["valgrind", "--tool=callgrind", f"--callgrind-out-file={counts}"]
-        with Node(bare, self.folder / "node", "--bootstrap", under=valgrind) as node:
+        with Node(bare, self.folder / "node", "--bootstrap", *flags, under=valgrind) as node:
 
             def drive(seconds: float) -> float:
-                ended = load(self.load, node.address, [node.process.pid], seconds, 0)["count"]
+                ended = load(generator, node.address, [node.process.pid], seconds, 0)["count"]
                 wait_for_batch(node)
                 # Each end within the time has started another workflow.
                 return AT_ONCE + ended
@@ -146,7 +156,7 @@ class Workflows:
         total = re.search(r"^totals: (\d+)", counts.with_suffix(".1").read_text(), re.MULTILINE)
         assert total, "callgrind did not say how many instructions it counted"
         cells = [f"{value:,.0f}" for value in (int(total[1]) / started, started, batches)]
-        table(["system", "instructions each", "workflows", "batches of the state store"], [[OURS, *cells]])
+        table(["system", "instructions each", "workflows", "batches of the state store"], [[name, *cells]])
 
     def python(self) -> None:
         def measure(name: str, running: Running) -> Figures:
@@ -211,7 +221,7 @@ ROWS = {
     row.__name__: row
     for row in (
         Workflows.rates, Workflows.latency, Workflows.instructions, Workflows.python, Workflows.steps, Workflows.waking,
-        Workflows.failover,
+        Workflows.failover, Workflows.jwt,
     )
 }  # fmt: skip
 

@@ -56,6 +56,11 @@ seaweedfs() {
     make build && python=$(scripts/venv.sh) || return
     RAFTORAL=.build/release/raftoral RAFTORAL_SEAWEEDFS=$weed "$python" -m pytest -q Tests/Python/test_archive_s3.py
 }
+jwt() {
+    local python worker=$PWD/.build/go-worker
+    make build && python=$(scripts/venv.sh) && go build -C Tests/GoWorker -o "$worker" || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_GO_WORKER=$worker "$python" -m pytest -q Tests/Python/test_jwt_workers.py
+}
 address() { make test-asan; }
 thread() { make test-tsan; }
 # Whether they run, not what they measure.
@@ -67,7 +72,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn temporal everything promotion failover ui seaweedfs address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate models kills churn temporal everything promotion failover ui seaweedfs jwt address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -1,18 +1,26 @@
+import Glibc
 import RaftoralBase
 import RaftoralMessages
+import RaftoralTelemetry
 import RaftoralTransport
 
 /// Decides about every call before its handler sees it. From any thread; changes count for the next call.
 ///
 /// Nodes prove that they are some by a certificate of the CA of the peers, or by the cluster token. Callers are known by
-/// their certificate or by a bearer token. Without an access file callers may do everything but what is for nodes.
+/// their certificate or by a bearer token. Without an access file and JWTs, callers may do everything but what is for nodes.
 public final class AccessControl: @unchecked Sendable {
     // Unchecked, because `lock` guards what changes.
     private let lock = Lock()
     private var rules: Rules
+    private var verifier: JWTVerifier?
+    private var document: ProviderDocument?
+    private var edition = Bearer.Edition()
+    private let acceptsJWTs: Bool
+    private let wallMilliseconds: () -> Int64
 
     public static let tokenHeader = "raftoral-cluster-token"
-    private static let authorizationHeader = "authorization"
+    /// The time for which a connection's token stays refused without another look.
+    static let refusedTokenMilliseconds: Int64 = 500
 
     public struct Rules: Sendable, Equatable {
         /// Nil: callers may do everything but what is for nodes.
@@ -21,6 +29,10 @@ public final class AccessControl: @unchecked Sendable {
         public var clusterTokens: [[UInt8]]
         /// Nodes have certificates of their own CA.
         public var havePeersCertificates: Bool
+        /// These two count only when access control is made. `KeyRefresh` brings later keys.
+        package var jwt: JWTSettings?
+        package var keys: KeySet?
+        var clientSecret: String?
 
         public init(policy: AccessPolicy? = nil, clusterTokens: [[UInt8]] = [], havePeersCertificates: Bool = false) {
             self.policy = policy
@@ -31,9 +43,28 @@ public final class AccessControl: @unchecked Sendable {
         var needsProofOfPeers: Bool { !clusterTokens.isEmpty || havePeersCertificates || policy != nil }
     }
 
-    public init(_ rules: Rules) { self.rules = rules }
+    public init(_ rules: Rules) {
+        self.rules = rules
+        verifier = rules.jwt.map { JWTVerifier($0, keys: rules.keys, counts: JWTCounts(MetricsRegistry())) }
+        (acceptsJWTs, wallMilliseconds) = (rules.jwt != nil, Self.systemMilliseconds)
+    }
 
-    public func update(_ rules: Rules) { lock.withLock { self.rules = rules } }
+    /// - Parameter wallMilliseconds: replaces the system's time of day.
+    package init(_ rules: Rules, metrics: MetricsRegistry, wallMilliseconds: (() -> Int64)? = nil) {
+        self.rules = rules
+        verifier = rules.jwt.map { JWTVerifier($0, keys: rules.keys, counts: JWTCounts(metrics)) }
+        acceptsJWTs = rules.jwt != nil
+        self.wallMilliseconds = wallMilliseconds ?? Self.systemMilliseconds
+    }
+
+    /// A `Clock` is confined to its loop.
+    private static func systemMilliseconds() -> Int64 {
+        var time = timespec()
+        clock_gettime(CLOCK_REALTIME, &time)
+        return Int64(time.tv_sec) * 1_000 + Int64(time.tv_nsec) / 1_000_000
+    }
+
+    public func update(_ rules: Rules) { lock.withLock { (self.rules, edition) = (rules, Bearer.Edition()) } }
 
     /// Nil: the call may continue. A path that is not in the table of methods needs the role `admin`.
     public func refusal(of caller: Caller) -> GRPCStatus? {
@@ -56,42 +87,80 @@ public final class AccessControl: @unchecked Sendable {
         }
     }
 
-    package var hasNamespaceRoles: Bool { lock.withLock { rules.policy?.hasNamespaceRoles ?? false } }
+    package var hasNamespaceRoles: Bool {
+        acceptsJWTs || lock.withLock { rules.policy?.hasNamespaceRoles ?? false }
+    }
 
+    /// `UNAVAILABLE` means that the key of the caller's JWT is being fetched.
     package func refusal(of caller: Caller, needing role: Method.Role, in scope: Scope = .cluster) -> GRPCStatus? {
-        let rules = lock.withLock { self.rules }
-        let roles: [AccessRole]
+        lock.lock()
+        defer { lock.unlock() }
         switch role {
         case .anyone: return nil
-        case .peer: return Self.isPeer(caller, rules) ? nil : Self.refusalOfPeer(caller)
-        case .peerOrReader where Self.isPeer(caller, rules), .peerOrAdmin where Self.isPeer(caller, rules): return nil
-        case .reader, .peerOrReader: roles = [.reader]
-        case .operator_: roles = [.operator_]
-        case .worker: roles = [.worker]
-        case .readerOrWorker: roles = [.reader, .worker]
-        case .backup, .admin, .peerOrAdmin: roles = [.admin]
+        case .peer: return isPeer(caller) ? nil : Self.refusalOfPeer(caller)
+        case .peerOrReader where isPeer(caller), .peerOrAdmin where isPeer(caller): return nil
+        default: guard acceptsJWTs || rules.policy != nil else { return nil }
         }
-        return rules.policy.flatMap { Self.refusal(of: caller, roles: roles, in: scope, $0) }
+        let bearer = bearer(of: caller)
+        if let bearer {
+            for permission in bearer.rights.permissions where permission.covers(role, caller.path, in: scope) {
+                return nil
+            }
+            for rule in bearer.rights.rules where rule.covers(role, caller.path, in: scope) { return nil }
+        }
+        return refusal(of: caller, beyond: bearer?.rights, needing: role, in: scope)
     }
 
-    /// What the access file calls the caller, or else its certificate; nil when it has shown nothing that is known.
-    package func name(of caller: Caller) -> String? {
-        let bearer = Self.bearerDigest(caller)
-        var certified: String?
-        for rule in lock.withLock({ rules.policy?.rules }) ?? [] {
+    /// Decides about a caller whose token, if it has one, does not allow the call.
+    @inline(never)
+    private func refusal(of caller: Caller, beyond token: Bearer.Rights?, needing role: Method.Role, in scope: Scope)
+        -> GRPCStatus?
+    {
+        let proven = token?.refusal == nil ? token?.caller : nil
+        // As on Temporal, an SDK can connect without any permission.
+        if proven?.kind == .jwt, caller.path.isExactly(TemporalWorkflowServicePath.getSystemInfo) { return nil }
+        var name = proven?.name
+        for rule in rules.policy?.rules ?? [] {
             switch rule.subject {
             case .anyone: break
-            case .token(let owner, let digest): if let bearer, Digest.isEqual(bearer, digest) { return owner }
-            case .certificate(let owner):
-                if caller.identity.names.contains(where: owner.isExactly) { certified = owner }
+            case .certificate(let owner) where caller.identity.names.contains(where: owner.isExactly):
+                name = name ?? owner
+            default: continue
             }
+            if rule.covers(role, caller.path, in: scope) { return nil }
         }
-        return certified ?? caller.identity.names.first
+        if let refusal = token?.refusal { return refusal }
+        if let name {
+            let place = if case .namespace(let namespace) = scope { " for the namespace '\(namespace)'" } else { "" }
+            let needed = "it needs the role \(role.namesInAccessFile)\(place)"
+            let permission = proven?.kind == .jwt ? TemporalPermission.least(for: role, caller.path, in: scope) : nil
+            let other = permission.map { ", or the permission \($0)" } ?? ""
+            return GRPCStatus(.permissionDenied, "\(name) may not call \(caller.path): \(needed)\(other)")
+        }
+        let hasToken = caller.authorization.flatMap { Bearer.token(in: $0.text) } != nil
+        let reason = hasToken ? "the bearer token is not known" : "a bearer token or a client certificate is needed"
+        return GRPCStatus(.unauthenticated, "\(reason) for \(caller.path)")
     }
 
-    private static func isPeer(_ caller: Caller, _ rules: Rules) -> Bool {
-        if !rules.needsProofOfPeers || caller.identity.isPeer { return true }
-        guard let token = caller.metadata[tokenHeader] else { return false }
+    package func name(of caller: Caller) -> String? { principal(of: caller)?.name }
+
+    /// Names the caller by its token, or else by its certificate. A call keeps its name when its token expires.
+    package func principal(of caller: Caller) -> CallerName? {
+        lock.lock()
+        defer { lock.unlock() }
+        if let named = (Bearer.of(caller.authorization?.finding) ?? bearer(of: caller))?.rights.caller { return named }
+        guard var name = caller.identity.names.first else { return nil }
+        for rule in rules.policy?.rules ?? [] {
+            if case .certificate(let owner) = rule.subject, caller.identity.names.contains(where: owner.isExactly) {
+                name = owner
+            }
+        }
+        return CallerName(.certificate, name)
+    }
+
+    private func isPeer(_ caller: Caller) -> Bool {
+        if !(acceptsJWTs || rules.needsProofOfPeers) || caller.identity.isPeer { return true }
+        guard let token = caller.metadata[Self.tokenHeader] else { return false }
         let digest = Digest.sha256(Array(token.utf8))
         return rules.clusterTokens.contains { Digest.isEqual($0, digest) }
     }
@@ -103,42 +172,72 @@ public final class AccessControl: @unchecked Sendable {
                 + "or with --peer-tls-cert of its CA")
     }
 
-    private static func refusal(of caller: Caller, roles: [AccessRole], in scope: Scope, _ policy: AccessPolicy)
-        -> GRPCStatus?
-    {
-        let bearer = bearerDigest(caller)
-        let service = String(caller.path.split(separator: "/").first ?? "")
-        var name: String?
-        for rule in policy.rules {
-            switch rule.subject {
-            case .anyone: break
-            case .token(let owner, let digest):
-                guard let bearer, Digest.isEqual(bearer, digest) else { continue }
-                name = owner
-            case .certificate(let owner):
-                guard caller.identity.names.contains(where: owner.isExactly) else { continue }
-                name = owner
-            }
-            let isGranted = rule.grants.contains { grant in roles.contains { grant.covers($0, service, in: scope) } }
-            if isGranted { return nil }
+    // MARK: - Tokens
+
+    private func bearer(of caller: Caller) -> Bearer? {
+        guard let authorization = caller.authorization else { return nil }
+        let now = wallMilliseconds()
+        if let known = Bearer.of(authorization.finding), known.edition === edition, known.startMilliseconds <= now,
+            now < known.rights.endMilliseconds
+        {
+            return known
         }
-        if let name {
-            let place = if case .namespace(let namespace) = scope { " for the namespace '\(namespace)'" } else { "" }
-            return GRPCStatus(
-                .permissionDenied,
-                "\(name) may not call \(caller.path): it needs the role \(roles.map(\.rawValue).joined(separator: " or "))\(place)"
-            )
-        }
-        let reason =
-            bearer == nil ? "a bearer token or a client certificate is needed" : "the bearer token is not known"
-        return GRPCStatus(.unauthenticated, "\(reason) for \(caller.path)")
+        return examine(authorization, from: caller.remoteAddress.host, at: now)
     }
 
-    /// RFC 6750 §2.1.
-    private static func bearerDigest(_ caller: Caller) -> [UInt8]? {
-        guard let text = caller.metadata[authorizationHeader] else { return nil }
-        let parts = text.split(separator: " ", omittingEmptySubsequences: true)
-        guard parts.count == 2, parts[0].lowercased() == "bearer" else { return nil }
-        return Digest.sha256(Array(parts[1].utf8))
+    @inline(never)
+    private func examine(_ authorization: Authorization, from host: String, at now: Int64) -> Bearer {
+        let formerName = Bearer.of(authorization.finding)?.rights.caller
+        let isKnown = formerName != nil || Bearer.of(authorization.earlierFinding)?.rights.caller != nil
+        let token = Bearer.token(in: authorization.text)
+        var rights = token.map { self.rights(of: $0, from: isKnown ? .known : .host(host), at: now) } ?? Bearer.Rights()
+        if rights.refusal != nil {
+            rights.caller = rights.caller ?? formerName
+            rights.endMilliseconds = now + Self.refusedTokenMilliseconds
+        }
+        let bearer = Bearer(rights, edition, at: now)
+        authorization.finding = bearer
+        return bearer
+    }
+
+    private func rights(of token: [UInt8], from sender: SignatureBudget.Sender, at now: Int64) -> Bearer.Rights {
+        let digest = Digest.sha256(token)
+        if let fixed = Bearer.Rights(ofFixedToken: digest, rules.policy, at: now) { return fixed }
+        guard token.contains(UInt8(ascii: ".")) else { return Bearer.Rights() }
+        do throws(GRPCStatus) {
+            let claims = try verifier?.claims(of: token, digest: digest, from: sender, at: now)
+            return claims.map { Bearer.Rights($0, rules.policy, at: now) } ?? Bearer.Rights()
+        } catch {
+            return Bearer.Rights(refusal: error)
+        }
+    }
+
+    /// Checks a token that the provider has just issued. `UNAVAILABLE` means that its key is being fetched.
+    package func verify(token: String) -> Result<(caller: CallerName, expiryMilliseconds: Int64), GRPCStatus> {
+        let found = lock.withLock { rights(of: Array(token.utf8), from: .known, at: wallMilliseconds()) }
+        guard let caller = found.caller, caller.kind == .jwt, found.refusal == nil else {
+            return .failure(found.refusal ?? GRPCStatus(.unauthenticated, "the token is no JWT"))
+        }
+        return .success((caller, found.endMilliseconds))
+    }
+
+    // MARK: - The provider and its keys
+
+    package var jwtSettings: JWTSettings? { lock.withLock { verifier?.settings } }
+    package var clientSecret: String? { lock.withLock { rules.clientSecret } }
+
+    /// Nil until it has been fetched.
+    package var provider: ProviderDocument? {
+        get { lock.withLock { document } }
+        set { lock.withLock { document = newValue } }
+    }
+
+    var wantsKeys: Bool { lock.withLock { verifier?.wantsKeys ?? false } }
+
+    package func beginKeySearch() { lock.withLock { verifier?.beginSearch() } }
+
+    /// Replaces the keys. Tokens of the others are refused from the next call on.
+    package func completeKeySearch(with keys: KeySet) {
+        lock.withLock { if verifier?.completeSearch(with: keys) == true { edition = Bearer.Edition() } }
     }
 }

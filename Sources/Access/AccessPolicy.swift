@@ -11,8 +11,15 @@ public enum AccessRole: String, Sendable, CaseIterable {
     /// Everything but what nodes alone say to each other: members, leadership.
     case admin
 
-    func covers(_ other: AccessRole) -> Bool {
-        self == other || self == .admin || self == .operator_ && other == .reader
+    func covers(_ needed: Method.Role) -> Bool {
+        switch needed {
+        case .anyone, .readerOrWorker: true
+        case .reader, .peerOrReader: self != .worker
+        case .operator_: self == .operator_ || self == .admin
+        case .worker: self == .worker || self == .admin
+        case .backup, .admin, .peerOrAdmin: self == .admin
+        case .peer: false
+        }
     }
 }
 
@@ -22,9 +29,12 @@ public enum AccessRole: String, Sendable, CaseIterable {
 ///
 ///     token NAME sha256:HEX  ROLE[@Service]…    a bearer token, by the SHA-256 of its bytes
 ///     cert NAME              ROLE[@Service]…    a client certificate with this common or alternative name
+///     subject NAME           ROLE[@Service]…    a JWT with this subject
+///     group NAME             ROLE[@Service]…    a JWT with this group
 ///     anyone                 ROLE[@Service]…    everybody, without or beside the above
 ///
-/// `ROLE:NAMESPACE` in the place of `ROLE` holds for the workflows of that namespace only.
+/// `ROLE:NAMESPACE` in the place of `ROLE` holds for the workflows of that namespace only. The role `backup` allows only backups.
+/// The name of a subject or a group may stand in double quotes. A token's line may have `expires=TIME`.
 public struct AccessPolicy: Sendable, Equatable {
     public struct Grant: Sendable, Equatable {
         public var role: AccessRole
@@ -37,12 +47,17 @@ public struct AccessPolicy: Sendable, Equatable {
     enum Subject: Sendable, Equatable {
         case token(name: String, digest: [UInt8])
         case certificate(name: String)
+        case subject(String)
+        case group(String)
         case anyone
     }
 
     struct Rule: Sendable, Equatable {
         var subject: Subject
-        var grants: [Grant]
+        var grants: [Grant] = []
+        /// This role is no case of `AccessRole`, because programs may switch over that.
+        var makesBackups = false
+        var expiryMilliseconds = Int64.max
     }
 
     public struct Malformed: Error, Equatable, Sendable, CustomStringConvertible {
@@ -56,11 +71,9 @@ public struct AccessPolicy: Sendable, Equatable {
 
     public init(parsing text: String) throws(Malformed) {
         for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
-            let content = line.prefix { $0 != "#" }
-            let words = content.split(whereSeparator: \.isWhitespace).map(String.init)
-            guard !words.isEmpty else { continue }
             do throws(Reason) {
-                rules.append(try Self.rule(words))
+                let words = try Self.words(line)
+                if !words.isEmpty { rules.append(try Self.rule(words)) }
             } catch {
                 throw Malformed(line: index + 1, reason: error.text)
             }
@@ -71,6 +84,19 @@ public struct AccessPolicy: Sendable, Equatable {
     private struct Reason: Error {
         var text: String
         init(_ text: String) { self.text = text }
+    }
+
+    private static func words(_ line: Substring) throws(Reason) -> [String] {
+        let split = { (text: Substring) in
+            text.prefix { $0 != "#" }.split(whereSeparator: \.isWhitespace).map(String.init)
+        }
+        let words = split(line)
+        guard words.count > 1, words[0] == "subject" || words[0] == "group", words[1].hasPrefix("\"") else {
+            return words
+        }
+        let parts = line.split(separator: "\"", maxSplits: 2, omittingEmptySubsequences: false)
+        guard parts.count == 3 else { throw Reason("the name lacks its closing quote") }
+        return [words[0], String(parts[1])] + split(parts[2])
     }
 
     private static func rule(_ words: [String]) throws(Reason) -> Rule {
@@ -88,22 +114,47 @@ public struct AccessPolicy: Sendable, Equatable {
             guard words.count > 1 else { throw Reason("cert is followed by a name of the certificate") }
             subject = .certificate(name: words[1])
             rest = words[2...]
+        case "subject", "group":
+            guard words.count > 1, !words[1].isEmpty else { throw Reason("\(words[0]) is followed by its name") }
+            subject = words[0] == "group" ? .group(words[1]) : .subject(words[1])
+            rest = words[2...]
         case "anyone":
             subject = .anyone
             rest = words[1...]
-        default: throw Reason("'\(words[0])' is none of token, cert, anyone")
+        default: throw Reason("'\(words[0])' is none of token, cert, anyone, subject, group")
         }
-        guard !rest.isEmpty else { throw Reason("no role is given") }
-        var grants: [Grant] = []
-        for word in rest { grants.append(try grant(word)) }
-        return Rule(subject: subject, grants: grants)
+        var rule = Rule(subject: subject)
+        for word in rest {
+            if word.hasPrefix("expires=") {
+                guard words[0] == "token", rule.expiryMilliseconds == .max else {
+                    throw Reason("only a token can have expires=, and only once")
+                }
+                rule.expiryMilliseconds = try expiry(word.dropFirst("expires=".count))
+            } else if word == "backup" {
+                rule.makesBackups = true
+            } else {
+                rule.grants.append(try grant(word))
+            }
+        }
+        guard rule.makesBackups || !rule.grants.isEmpty else { throw Reason("no role is given") }
+        return rule
+    }
+
+    private static func expiry(_ text: Substring) throws(Reason) -> Int64 {
+        let whole = text.contains("T") ? text : text + "T00:00:00Z"
+        guard let time = CivilDate.time(ArraySlice(whole.utf8)), time.seconds >= 0 else {
+            throw Reason(
+                "the expiry \(quotedSafely(String(text))) is no time such as 2030-01-31 or 2030-01-31T18:00:00Z")
+        }
+        return time.seconds * 1_000
     }
 
     private static func grant(_ word: String) throws(Reason) -> Grant {
         let parts = word.split(separator: "@", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         let names = parts[0].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+        guard names[0] != "backup" else { throw Reason("a backup has all namespaces, so write only 'backup'") }
         guard let role = AccessRole(rawValue: names[0]) else {
-            throw Reason("'\(names[0])' is none of reader, operator, worker, admin")
+            throw Reason("'\(names[0])' is none of reader, operator, worker, admin, backup")
         }
         let (namespace, service) = (names.dropFirst().first, parts.dropFirst().first)
         guard namespace != "" else { throw Reason("no namespace follows the : of '\(word)'") }
@@ -126,13 +177,32 @@ public struct AccessPolicy: Sendable, Equatable {
     }
 }
 
+extension AccessPolicy.Rule {
+    func covers(_ role: Method.Role, _ path: String, in scope: AccessControl.Scope) -> Bool {
+        if role == .backup, makesBackups { return true }
+        let scope = Method.createsOrDeletesNamespace(role, path) ? .cluster : scope
+        return grants.contains { $0.covers(role, path, in: scope) }
+    }
+}
+
 extension AccessPolicy.Grant {
     /// A name without a package stands for a service of Raftoral.
-    func covers(_ role: AccessRole, _ service: String, in scope: AccessControl.Scope) -> Bool {
-        guard self.role.covers(role), namespace.map(scope.isWithin) ?? true else {
-            return false
+    fileprivate func covers(_ role: Method.Role, _ path: String, in scope: AccessControl.Scope) -> Bool {
+        guard self.role.covers(role), namespace.map(scope.isWithin) ?? true else { return false }
+        guard let service else { return true }
+        return path.hasPrefix("/\(service)/") || path.hasPrefix("/raftoral.\(service)/")
+    }
+}
+
+extension Method.Role {
+    var namesInAccessFile: String {
+        switch self {
+        case .anyone, .reader, .peerOrReader: "reader"
+        case .operator_: "operator"
+        case .worker: "worker"
+        case .readerOrWorker: "reader or worker"
+        case .backup: "admin or backup"
+        case .admin, .peer, .peerOrAdmin: "admin"
         }
-        guard let own = self.service else { return true }
-        return own == service || "raftoral." + own == service
     }
 }

@@ -14,14 +14,19 @@ public struct SecurityFiles: Sendable, Equatable {
     /// The first line is what this node says; each line is accepted.
     public var clusterToken: String?
     public var access: String?
+    /// Which JWTs the node accepts.
+    public var jwt = JWTSettings()
 
     public init() {}
 
     package var paths: [String] {
-        [tlsCertificate, tlsKey, tlsCA, peerCertificate, peerKey, peerCA, clusterToken, access].compactMap { $0 }
+        [
+            tlsCertificate, tlsKey, tlsCA, peerCertificate, peerKey, peerCA, clusterToken, access, jwt.keySetFile,
+            jwt.caFile, jwt.clientSecretFile,
+        ].compactMap { $0 }
     }
 
-    public var isEmpty: Bool { paths.isEmpty }
+    public var isEmpty: Bool { paths.isEmpty && !jwt.isEnabled }
 }
 
 /// Why security files cannot be used. Says nothing of what is secret in them.
@@ -92,6 +97,11 @@ extension SecurityFiles {
                 throw SecurityFailure(description: "\(access): \(error)")
             }
         }
+        try jwt.checkFlags()
+        try jwt.checkCA(on: disk)
+        loaded.rules.jwt = jwt.isEnabled ? jwt : nil
+        loaded.rules.keys = try jwt.loadKeys(from: disk)
+        loaded.rules.clientSecret = try jwt.loadClientSecret(from: disk)
         return loaded
     }
 

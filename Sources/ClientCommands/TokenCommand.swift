@@ -1,6 +1,7 @@
 import ArgumentParser
 import Glibc
 import RaftoralAccess
+import RaftoralBase
 import RaftoralTransport
 
 /// `raftoral token …`
@@ -16,8 +17,11 @@ package struct TokenCommand: ParsableCommand {
             discussion: "It calls no node. The token works once the line is in the --access-file of the nodes.")
 
         @Argument(help: "Who gets the token. The logs of nodes name the caller by it.") var name = "caller"
-        @Option(help: "reader, operator, worker or admin; ROLE:NAMESPACE for one namespace. May be repeated.")
+        @Option(help: "reader, operator, worker, backup or admin; ROLE:NAMESPACE for one namespace. May be repeated.")
         var role = ["reader"]
+        @Option(
+            help: "The time after which nodes refuse it, such as 90d. Default: never.", transform: TimeSpan.argument)
+        var expiresIn: TimeSpan?
         @Option(help: "A new file for the token, which only you can read. Then only the line is printed.")
         var save: String?
         @Option(help: "table or json.") var output = OutputFormat.table
@@ -50,7 +54,9 @@ package struct TokenCommand: ParsableCommand {
         }
 
         private func line(for token: String) -> String {
-            "token \(name) sha256:\(Self.hexadecimal(Digest.sha256(Array(token.utf8)))) \(role.joined(separator: " "))"
+            let digest = Self.hexadecimal(Digest.sha256(Array(token.utf8)))
+            let expiry = expiresIn.map { " expires=" + CivilDate.text(seconds: Int64(time(nil)) + $0.seconds) } ?? ""
+            return "token \(name) sha256:\(digest) \(role.joined(separator: " "))\(expiry)"
         }
 
         private func write(_ token: String, to path: String) throws(ExitCode) {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Raftoral
+import RaftoralAccess
 import RaftoralClientCommands
 
 /// How a node proves who it is, and which callers it accepts.
@@ -28,6 +29,33 @@ struct SecurityOptions: ParsableArguments {
     @Option(help: "File with the roles of callers. Default: everybody may do everything.")
     var accessFile: String?
 
+    @Option(help: "URL of an OpenID provider, exactly as in its tokens. The node accepts its JWTs.")
+    var oidcIssuer: String?
+
+    @Option(help: "The audience that JWTs must have. May be repeated: one of them.")
+    var oidcAudience: [String] = []
+
+    @Option(help: "File with the public keys of JWTs, as a JWK set. Default: those of --oidc-issuer.")
+    var jwksFile: String?
+
+    @Option(help: "PEM file of the CAs of the provider's certificate. Default: those of the system.")
+    var oidcCA: String?
+
+    @Option(help: "The claim with permissions such as shop:write.")
+    var oidcPermissionsClaim = JWTSettings().permissionsClaim
+
+    @Option(help: "The claim with the groups that the access file names.")
+    var oidcGroupsClaim = JWTSettings().groupsClaim
+
+    @Option(help: "The provider's client as which the web UI and 'raftoral login' sign people in.")
+    var oidcClientID: String?
+
+    @Option(help: "File with the secret of --oidc-client-id, if it has one.")
+    var oidcClientSecretFile: String?
+
+    @Option(help: "A scope that a sign-in asks for. May be repeated.")
+    var oidcScope: [String] = []
+
     var files: SecurityFiles {
         var files = SecurityFiles()
         files.tlsCertificate = tlsCert
@@ -39,6 +67,15 @@ struct SecurityOptions: ParsableArguments {
         files.peerCA = peerTLSCA
         files.clusterToken = clusterTokenFile
         files.access = accessFile
+        files.jwt.issuer = oidcIssuer
+        files.jwt.audiences = oidcAudience
+        files.jwt.keySetFile = jwksFile
+        files.jwt.caFile = oidcCA
+        files.jwt.permissionsClaim = oidcPermissionsClaim
+        files.jwt.groupsClaim = oidcGroupsClaim
+        files.jwt.clientID = oidcClientID
+        files.jwt.clientSecretFile = oidcClientSecretFile
+        files.jwt.scopes = oidcScope
         return files
     }
 }

@@ -42,6 +42,7 @@ public typealias GroupID = RaftoralBase.GroupID
 // MARK: - Files of certificates, tokens and roles
 
 public typealias SecurityFiles = RaftoralAccess.SecurityFiles
+public typealias JWTSettings = RaftoralAccess.JWTSettings
 public typealias SecurityFailure = RaftoralAccess.SecurityFailure
 public typealias LoadedSecurity = RaftoralAccess.LoadedSecurity
 public typealias SavedText = RaftoralAccess.SavedText

@@ -117,6 +117,8 @@ public final class RunningNode: WorkflowClient {
                 security = try Security(
                     files, environment: plain, files: FileDisk(), limits: configuration.limits,
                     metrics: configuration.metrics, logger: logger)
+                try security.supplyKeys(
+                    on: loop, directory: configuration.dataDirectory, metrics: configuration.metrics)
             } catch {
                 return .failure(.cannotSecure(error.description))
             }
@@ -143,6 +145,7 @@ public final class RunningNode: WorkflowClient {
                 security.report(to: node.context.problems)
                 node.context.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 admin?.node = node
+                security.keys?.provider?.maySave = true
                 security.warnIfOpen(configuration.address)
                 if let address = configuration.clientAddress { security.warnIfOpen(address) }
                 isRunning = true
@@ -166,6 +169,7 @@ public final class RunningNode: WorkflowClient {
         defer { watch.end() }
         let grace = grace.nanoseconds
         try? await loop.hop { [bound, admin, security] in
+            security.value.keys?.provider?.maySave = false
             await bound.value.shutdown(grace: grace)
             admin.value?.close()
             security.value.close()
@@ -174,7 +178,7 @@ public final class RunningNode: WorkflowClient {
     }
 
     /// Reads the files of TLS and access again now. A file that cannot be used is logged and changes nothing.
-    public func reloadSecurityFiles() { loop.start { [security] in security.value.tick() } }
+    public func reloadSecurityFiles() { loop.start { [security] in security.value.reload() } }
 
     // MARK: - Everything else
 

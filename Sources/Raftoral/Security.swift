@@ -2,6 +2,7 @@ import Logging
 import RaftoralAccess
 import RaftoralBase
 import RaftoralCluster
+import RaftoralReactor
 import RaftoralTelemetry
 import RaftoralTransport
 
@@ -10,6 +11,7 @@ public final class Security {
     /// What a node is to be started with.
     public private(set) var environment: Environment
     public let access: AccessControl?
+    private(set) var keys: KeySupply?
 
     private let files: SecurityFiles
     private let disk: any Disk
@@ -53,18 +55,55 @@ public final class Security {
         }
         if let token = loaded.clusterToken { environment.credentials.append((AccessControl.tokenHeader, token)) }
         self.environment = environment
-        access = files.isEmpty ? nil : AccessControl(loaded.rules)
+        access = files.isEmpty ? nil : AccessControl(loaded.rules, metrics: metrics)
         tls?.onRefused = { [weak self] address, reason in self?.recordRefusal(address, reason) }
         if !files.isEmpty { lookLater() }
     }
 
-    public func close() { timer?.cancel() }
+    public func close() {
+        timer?.cancel()
+        keys?.close()
+    }
+
+    /// It trusts the CAs of the OpenID provider.
+    var providerClient: CurlClient? { keys?.provider?.client }
+
+    /// Begins to keep the keys of JWTs current, if the node accepts any.
+    func supplyKeys(on loop: EventLoop, directory: String, metrics: MetricsRegistry) throws(SecurityFailure) {
+        guard let access, files.jwt.isEnabled else { return }
+        keys = try KeySupply(
+            files.jwt, for: access, on: loop, directory: directory, environment: environment, metrics: metrics,
+            logger: logger)
+        if files.jwt.audiences.isEmpty {
+            logger.warning(
+                "no --oidc-audience: the node also accepts JWTs of its keys that are meant for other services")
+        }
+        if files.jwt.callsProvider, let url = try? OutsideURL(files.jwt.issuer ?? ""), !url.usesTLS,
+            !Self.isLoopback(url.address)
+        {
+            logger.warning("--oidc-issuer has no TLS: whoever can change its answers can forge any token; use https")
+        }
+        if files.clusterToken == nil, files.peerCertificate == nil {
+            logger.warning("with JWTs, other nodes are refused until all have --cluster-token-file or --peer-tls-cert")
+        }
+    }
+
+    /// Looks at the files, and at the keys of the provider.
+    func reload() {
+        tick()
+        keys?.hurry()
+    }
+
+    private static func isLoopback(_ address: HostPort) -> Bool {
+        address.host == "localhost" || address.host == "::1" || address.host.hasPrefix("127.")
+    }
 
     /// Warns, once, of an address that others reach when nothing protects it.
     public func warnIfOpen(_ address: HostPort) {
-        let isLoopback = address.host == "localhost" || address.host == "::1" || address.host.hasPrefix("127.")
-        guard !isLoopback, current.tls == nil else { return }
-        let who = current.rules.policy == nil ? "read and change everything" : "read what is said, tokens included"
+        guard !Self.isLoopback(address), current.tls == nil else { return }
+        let who =
+            current.rules.policy == nil && !files.jwt.isEnabled
+            ? "read and change everything" : "read what is said, tokens included"
         logger.warning(
             "no TLS: whoever reaches this address or its network can \(who); see --tls-cert",
             metadata: ["address": "\(address)"])
@@ -72,6 +111,7 @@ public final class Security {
 
     /// Makes a failed reload a problem of the node, because a revoked token works until the files are fixed.
     package func report(to problems: NodeProblems) {
+        if let provider = keys?.provider { problems.add("keys") { [weak provider] in provider?.problems ?? [] } }
         problems.add("reload") { [weak self] in
             guard let reason = self?.lastFailure else { return [] }
             return [

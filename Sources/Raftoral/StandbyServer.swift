@@ -38,7 +38,7 @@ package final class StandbyServer {
             limits: configuration.limits)
     }
 
-    package func reloadSecurityFiles() { security.tick() }
+    package func reloadSecurityFiles() { security.reload() }
 
     /// As `Standby.run`. The ports are free again when it returns.
     /// - Parameter onListening: gets the address of the admin server. It is not called for a directory that is promoted already.
@@ -47,6 +47,9 @@ package final class StandbyServer {
     {
         defer { security.close() }
         if standby.report.phase == .promoted { return try await standby.run() }
+        try security.supplyKeys(on: loop, directory: configuration.dataDirectory, metrics: MetricsRegistry())
+        // The provider may be lost together with the cluster.
+        security.keys?.provider?.maySave = true
         let (server, network) = (makeServer(willServe: willServe), security.environment.network)
         defer { server.drain(grace: 0) { withExtendedLifetime(server) {} } }
         let listener: any Listener
@@ -88,7 +91,7 @@ package final class StandbyServer {
             return policy
         }
         server.dismissal = refusal
-        server.authorize = { [access = security.access] in
+        server.authorizePatiently { [access = security.access] in
             access?.refusal(of: $0, needing: $0.path == StandbyReport.methodPath ? .admin : .anyone)
         }
         return server

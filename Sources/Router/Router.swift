@@ -195,17 +195,19 @@ package final class Router {
         self.access = access
         if let access {
             // The request has not been read yet, so a role for any namespace will do for now.
-            server.authorize = { [methods, onRefusal] caller in
-                let method = methods[caller.path]
-                let role = method?.role ?? .admin
-                let refusal = access.refusal(
-                    of: caller, needing: role, in: method?.namespace ?? .cluster == .cluster ? .cluster : .any)
-                if let refusal { onRefusal(caller, role, refusal) }
+            server.authorizePatiently { [onRefusal] caller in
+                let role = caller.need.role
+                let refusal = access.refusal(of: caller, needing: role, in: caller.need.isOfNamespace ? .any : .cluster)
+                if let refusal, refusal.code != .unavailable { onRefusal(caller, role, refusal) }
                 return refusal
             }
         }
         server.setPolicies { path in
             var policy = RoutePolicy()
+            if let method = methods[path] {
+                policy.need.role = method.role
+                policy.need.isOfNamespace = method.namespace == .any || method.isForNamedNamespace
+            }
             policy.dismissal = methods[path]?.whenUnready ?? .stays
             policy.isCallerProbed = path == ForwardedCall.methodPath
             switch methods[path]?.size ?? .normal {
@@ -221,7 +223,7 @@ package final class Router {
 
     /// Checks the caller's role for the namespace that its request names.
     private func refusal(of call: any ServiceCall, _ method: Method, in namespace: String) -> GRPCStatus? {
-        guard let access, method.namespace == .existing || method.namespace == .named, access.hasNamespaceRoles,
+        guard let access, method.isForNamedNamespace, access.hasNamespaceRoles,
             let caller = call.origin
         else { return nil }
         let scope: AccessControl.Scope =

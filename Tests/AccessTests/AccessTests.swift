@@ -158,7 +158,7 @@ final class AccessTests: XCTestCase {
 
     func testWhatIsMalformedIsNamedByItsLine() {
         for (text, line, reason) in [
-            ("\nsomebody reader", 2, "'somebody' is none of token, cert, anyone"),
+            ("\nsomebody reader", 2, "'somebody' is none of token, cert, anyone, subject, group"),
             ("token ada", 1, "a token has a name and sha256:HEX"),
             ("token ada sha256:00 reader", 1, "the token of ada is not sha256: and 64 digits"),
             (
@@ -167,10 +167,10 @@ final class AccessTests: XCTestCase {
             ),
             ("cert", 1, "cert is followed by a name of the certificate"),
             ("cert ada", 1, "no role is given"),
-            ("# x\n\nanyone king", 3, "'king' is none of reader, operator, worker, admin"),
+            ("# x\n\nanyone king", 3, "'king' is none of reader, operator, worker, admin, backup"),
             ("anyone reader:", 1, "no namespace follows the : of 'reader:'"),
             ("anyone reader:@A", 1, "no namespace follows the : of 'reader:@A'"),
-            ("anyone king:shop", 1, "'king' is none of reader, operator, worker, admin"),
+            ("anyone king:shop", 1, "'king' is none of reader, operator, worker, admin, backup"),
             ("anyone reader@", 1, "no service follows the @ of 'reader@'"),
         ] {
             XCTAssertThrowsError(try AccessPolicy(parsing: text), text) { error in

@@ -83,6 +83,8 @@ final class FuzzConnection: Connection, Clock, Turns {
             stream.onMessage = { message in if !stream.send(message) { stream.isReadingPaused = true } }
             stream.onHalfClose = { stream.finish() }
         }
+        // With this, the bytes pass the filter of authorizations.
+        server.authorize = { $0.metadata["authorization"] == "x" ? GRPCStatus(.unauthenticated) : nil }
         server.serveHTTP = { exchange in
             precondition(exchange.head.target.count <= limits.headerListByteCountMax)
             // Some are refused before their body, and some are never answered.

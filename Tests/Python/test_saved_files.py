@@ -57,7 +57,7 @@ def test_a_broken_access_file_keeps_the_old_rules_and_is_told(processes, tmp_pat
     node = processes.node("--bootstrap", *flags).wait_until_running()
     for content, reason in [
         (b"# nobody\r\n", "holds no rule"),
-        (b"anyone reader\r\nanybody admin\r\n", "line 2: 'anybody' is none of token, cert, anyone"),
+        (b"anyone reader\r\nanybody admin\r\n", "line 2: 'anybody' is none of token, cert, anyone, subject, group"),
         ("cert Zoë admin\n".encode("latin-1"), "line 1 is not UTF-8 text"),
     ]:
         access.write_bytes(content)

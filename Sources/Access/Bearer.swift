@@ -1,0 +1,89 @@
+import RaftoralBase
+import RaftoralTransport
+
+/// Who has made a call, as far as it is proven.
+package struct CallerName: Sendable, Equatable {
+    package enum Kind: String, Sendable { case jwt, token, certificate }
+
+    package let kind: Kind
+    /// The subject of a JWT, the name of a token in the access file, or a name in a certificate.
+    package let name: String
+    /// What people know the caller by. Its owner may be able to change it, so nothing is decided by it.
+    package let displayName: String
+
+    package init(_ kind: Kind, _ name: String, displayName: String? = nil) {
+        self.kind = kind
+        self.name = name
+        self.displayName = displayName ?? name
+    }
+}
+
+/// What a bearer token stands for. It stays with its connection's `Authorization`, so that further calls need no hashing.
+final class Bearer {
+    /// Stands for one state of the rules and keys of one `AccessControl`.
+    final class Edition {}
+
+    struct Rights {
+        /// It is also set for a token that was genuine and has expired.
+        var caller: CallerName?
+        var rules: [AccessPolicy.Rule] = []
+        var permissions: [TemporalPermission] = []
+        var refusal: GRPCStatus?
+        /// When the token must be examined again.
+        var endMilliseconds = Int64.max
+    }
+
+    let rights: Rights
+    let edition: Edition
+    /// The time of day may go back, which also ends the rights.
+    let startMilliseconds: Int64
+
+    init(_ rights: Rights, _ edition: Edition, at now: Int64) {
+        self.rights = rights
+        self.edition = edition
+        startMilliseconds = now
+    }
+
+    /// Only this module sets findings.
+    @inline(__always)
+    static func of(_ finding: AnyObject?) -> Bearer? { finding.map { unsafeDowncast($0, to: Bearer.self) } }
+
+    /// RFC 6750 §2.1.
+    static func token(in header: String) -> [UInt8]? {
+        let parts = Array(header.utf8).split(separator: UInt8(ascii: " "))
+        guard parts.count == 2, String(decoding: parts[0], as: UTF8.self).lowercased() == "bearer" else { return nil }
+        return Array(parts[1])
+    }
+}
+
+extension Bearer.Rights {
+    /// Returns nil unless the access file has the token.
+    init?(ofFixedToken digest: [UInt8], _ policy: AccessPolicy?, at now: Int64) {
+        self.init()
+        for rule in policy?.rules ?? [] {
+            guard case .token(let name, let known) = rule.subject, Digest.isEqual(digest, known) else { continue }
+            caller = caller ?? CallerName(.token, name)
+            if now < rule.expiryMilliseconds {
+                rules.append(rule)
+                endMilliseconds = min(endMilliseconds, rule.expiryMilliseconds)
+            } else {
+                refusal = .expired("the token of \(name)", at: rule.expiryMilliseconds)
+            }
+        }
+        if caller == nil { return nil }
+        if !rules.isEmpty { refusal = nil }
+    }
+
+    init(_ claims: JWT.Claims, _ policy: AccessPolicy?, at now: Int64) {
+        self.init(caller: claims.caller, refusal: claims.refusal(at: now))
+        guard refusal == nil else { return }
+        (permissions, endMilliseconds) = (claims.permissions, claims.expiryMilliseconds)
+        rules = (policy?.rules ?? []).filter { rule in
+            switch rule.subject {
+            case .subject(let name): name.isExactly(claims.caller.name)
+            case .group(let name): claims.groups.contains(where: name.isExactly)
+            case .token, .certificate, .anyone: false
+            }
+        }
+    }
+}

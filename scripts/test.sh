@@ -33,7 +33,7 @@ bin=$PWD/.build/test/release
 packages() {
     # Machines in network namespaces, with links that can be cut; the official client of Go; a browser for the page; packages.
     scripts/deps.sh shellcheck iproute2 nftables golang-go golang-google-grpc-dev chromium eslint node-typescript \
-        dpkg-dev binutils &&
+        dpkg-dev binutils nginx &&
         RAFTORAL_OPTIMIZE=1 swift package --scratch-path .build/test resolve
 }
 

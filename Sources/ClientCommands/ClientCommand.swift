@@ -55,6 +55,8 @@ package enum OutputFormat: String, ExpressibleByArgument { case table, json }
 /// A command that asks a node something.
 package protocol ClientCommand: ParsableCommand {
     var options: ClientOptions { get }
+    /// Whether its calls have the token of `raftoral login`, unless it is given another one.
+    var usesLogin: Bool { get }
     func run(_ client: ClusterClient) async throws(ClientFailure)
 }
 
@@ -63,8 +65,12 @@ package struct ClusterClient {
     package let environment: Environment
     let options: ClientOptions
     private let channel: ClusterChannel
+    /// The network without TLS.
+    let plainNetwork: any Network
+    fileprivate var login: LoginSession?
 
-    init(environment: Environment, options: ClientOptions) {
+    init(environment: Environment, options: ClientOptions, plainNetwork: (any Network)? = nil) {
+        self.plainNetwork = plainNetwork ?? environment.network
         self.environment = environment
         self.options = options
         var limits = Limits()
@@ -77,6 +83,7 @@ package struct ClusterClient {
     package func call<Request: MethodRequest>(
         _ request: Request, kind: CallKind = .read, waits: Bool = false
     ) async throws(ClientFailure) -> Request.Answer {
+        let channel = try await login?.client().channel ?? channel
         do throws(GRPCStatus) {
             return try await channel.call(
                 Request.methodPath, request, Request.Answer.self, kind: kind,
@@ -90,6 +97,7 @@ package struct ClusterClient {
     package func call<Request: MethodRequest>(
         _ request: Request, at address: HostPort, timeout: UInt64
     ) async throws(ClientFailure) -> Request.Answer {
+        let environment = try await login?.client().environment ?? environment
         let client = NodeClient(
             environment: environment, limits: Limits().wire, target: address,
             random: SeededRandom(seed: environment.randomSeed))
@@ -136,6 +144,8 @@ package struct ClusterClient {
 }
 
 extension ClientCommand {
+    package var usesLogin: Bool { true }
+
     package func run() throws { try options.run(self) }
 }
 
@@ -153,13 +163,17 @@ extension ClientOptions {
             Console.fail("\(error)")
             throw ExitCode(ClientExit.failed.rawValue)
         }
-        let work = LoopBound(
-            (command: command, client: ClusterClient(environment: environment, options: self)), to: loop)
+        let client = ClusterClient(environment: environment, options: self, plainNetwork: plain.network)
+        let work = LoopBound((command: command, client: client), to: loop)
         let outcome = Outcome()
         let result = LoopBound(outcome, to: loop)
         loop.start {
             do throws(ClientFailure) {
-                try await work.value.command.run(work.value.client)
+                var client = work.value.client
+                if work.value.command.usesLogin, client.environment.credentials.isEmpty {
+                    client.login = try await LoginSession.find(for: client)
+                }
+                try await work.value.command.run(client)
             } catch {
                 result.value.failure = error
             }

@@ -66,6 +66,7 @@ package struct ClientFailure: Error {
                 "\n  • The node is overloaded, or lacks space, or a quota is reached: try again later."
             case .unauthenticated:
                 "\n  • Give a bearer token by --token-file or RAFTORAL_TOKEN, or a certificate by --tls-cert."
+                    + "\n  • With single sign-on, run 'raftoral login' with the same --address."
             case .permissionDenied: "\n  • The node's --access-file has the roles of callers."
             default: ""
             }

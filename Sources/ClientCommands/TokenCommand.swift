@@ -41,8 +41,7 @@ package struct TokenCommand: ParsableCommand {
         }
 
         func run() throws {
-            // The default generator is cryptographically secure: getrandom(2).
-            let token = Self.hexadecimal((0..<32).map { _ in UInt8.random(in: .min ... .max) })
+            let token = Self.makeSecret()
             let line = line(for: token)
             if let save {
                 try write(token, to: save)
@@ -68,6 +67,9 @@ package struct TokenCommand: ParsableCommand {
             if descriptor >= 0 { unlink(path) }
             throw ExitCode(ClientExit.failed.rawValue)
         }
+
+        /// The default generator is cryptographically secure: getrandom(2).
+        static func makeSecret() -> String { hexadecimal((0..<32).map { _ in UInt8.random(in: .min ... .max) }) }
 
         private static func hexadecimal(_ bytes: [UInt8]) -> String {
             bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()

@@ -13,6 +13,9 @@ package struct UICommand: ClientCommand {
 
     package init() {}
 
+    /// The web UI signs in by itself.
+    package var usesLogin: Bool { false }
+
     package func run(_ client: ClusterClient) async throws(ClientFailure) {
         var url = "\(options.security.isTLS ? "https" : "http")://\(try await node(client).fromThisMachine)/"
         if let header = client.environment.credentials.first(where: { $0.name == "authorization" }) {

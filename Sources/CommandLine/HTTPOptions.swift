@@ -1,5 +1,6 @@
 import ArgumentParser
 import RaftoralBase
+import RaftoralClientCommands
 import RaftoralCluster
 
 /// What a node serves on its port besides gRPC.
@@ -14,17 +15,28 @@ struct HTTPOptions: ParsableArguments {
             """)
     var httpHost: [String] = []
 
+    @Option(
+        help: """
+            HOST:PORT at which people reach the cluster over gRPC, for the commands that the web UI shows. Default: the \
+            browser's address, or the node's behind a proxy.
+            """, transform: HostPort.argument)
+    var publicAddress: HostPort?
+
     func validate() throws {
         for name in httpHost where name.contains("*") || (HostPort(name) ?? HostPort(name + ":0")) == nil {
             throw ValidationError("--http-host is HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
         }
     }
 
-    var flags: [String] { (noHTTP ? ["--no-http"] : []) + httpHost.map { "--http-host=\($0)" } }
+    var flags: [String] {
+        let address = publicAddress.map { ["--public-address=\($0)"] } ?? []
+        return (noHTTP ? ["--no-http"] : []) + httpHost.map { "--http-host=\($0)" } + address
+    }
 
     func apply(to configuration: inout NodeConfiguration) {
         configuration.servesHTTP = !noHTTP
         configuration.httpHosts = httpHost
+        configuration.publicAddress = publicAddress
     }
 }
 

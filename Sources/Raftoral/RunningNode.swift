@@ -140,6 +140,7 @@ public final class RunningNode: WorkflowClient {
                 ) {
                     WebServer.start(in: $0, logger: logger)
                     archive?.value.start(in: $0)
+                    SignInCalls.start(in: $0, provider: security.providerClient)
                 }
                 node.onStop = onStop
                 security.report(to: node.context.problems)

@@ -100,6 +100,7 @@ final class SimulatedMember {
         }
         let wire: (Cluster) -> Void = { [self, store] in
             cluster = $0
+            SignInCalls.start(in: $0)
             WebServer.start(in: $0, logger: logger)
             if let store { simulation.archive?.startArchiver(in: $0, store: store, on: host) }
         }

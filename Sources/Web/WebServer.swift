@@ -50,7 +50,10 @@ package final class WebServer {
                 .warning, "refusing a request that another website may have sent",
                 ["address": "\(exchange.remoteAddress)", "reason": "\(reason)"])
             router.server.countForeignRequest()
-            return fail(.permissionDenied, reason)
+            guard file != nil, head["accept"]?.hasPrefix("text/html") == true else {
+                return fail(.permissionDenied, reason)
+            }
+            return exchange.respond(HTTPResponse(status: 403, text: "Raftoral cannot show its web UI.\n\n\(reason)\n"))
         }
         if let file {
             guard node.configuration.servesPage else { return fail(.notFound, "this node serves no page (--headless)") }

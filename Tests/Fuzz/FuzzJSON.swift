@@ -25,6 +25,7 @@ enum FuzzJSON {
         default:
             let head = HTTPRequestHead(authority: rest)
             _ = BrowserGuard(names: ["node"], added: ["proxy:1"]).refusal(of: head, isForAPI: true)
+            _ = (ProviderJSON(rest), ProviderJSON(claimsOf: head.authority))
             _ = APIRoutes.shared.find("GET", RequestTarget(Array("/namespaces/".utf8) + rest))
             let target = RequestTarget(Array("/?\(name)".utf8) + rest)
             guard let message = try? transcoder.setting(target.parameters, in: [], type) else { return }

@@ -11,8 +11,10 @@ from nodes import PATIENCE
 from playwright.sync_api import expect, sync_playwright
 
 VIEWS = ["overview", "workflows", "queues", "schedules", "batches", "cluster"]
-# Chromium resolves no name, so it reaches only the nodes of the test.
-FLAGS = ["--disable-background-networking", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"]
+PROXY_NAME = "proxy.test"
+# Chromium resolves no other name, so it reaches only the nodes of the test.
+RULES = f"MAP {PROXY_NAME} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"
+FLAGS = ["--disable-background-networking", "--no-proxy-server", f"--host-resolver-rules={RULES}"]
 expect.set_options(timeout=PATIENCE * 1000)
 
 
@@ -31,7 +33,7 @@ class Tab:
 
     def __init__(self, browser, node, **options):
         self.node, self.origin = node, f"http://{node.address}"
-        self.page = browser.new_page(**{"viewport": {"width": 1280, "height": 900}} | options)
+        self.page = browser.new_context(**{"viewport": {"width": 1280, "height": 900}} | options).new_page()
         self.page.set_default_timeout(PATIENCE * 1000)
         self.main, self.dialog = self.page.locator("main"), self.page.locator("dialog")
         self.errors, self.requests = [], []
@@ -53,7 +55,7 @@ class Tab:
     def __exit__(self, error, *_):
         if error:
             print(self.page.locator("body").inner_text(), *self.errors, sep="\n")
-        self.page.close()
+        self.page.context.close()
         if not error:
             assert [text for text in self.errors if not (self.expects_refusals and "Failed to load resource" in text)] == []
             assert [url for url in self.requests if not url.removeprefix("blob:").startswith(f"{self.origin}/")] == []

@@ -60,6 +60,11 @@ FOREIGN = [
     {"origin": "null"},
     {"origin": "http://127.0.0.1:1"},
     {"origin": "https://proxy.example:1"},
+    # DNS rebinding through a proxy that replaces Host.
+    {"origin": "http://evil.example", "raftoral_page": "1"},
+    {"origin": "http://evil.example", "raftoral_page": "1", "sec_fetch_site": "same-origin"},
+    {"origin": "https://evil.example", "raftoral_page": "1"},
+    {"origin": "http://127.0.0.1:1", "raftoral_page": "1", "sec_fetch_site": "same-site"},
     {"sec_fetch_site": "cross-site"},
     {"sec_fetch_site": "same-site"},
 ]

@@ -94,12 +94,15 @@ def test_tokens_and_roles_apply(browser, processes, tmp_path):
         tab.begin("Terminate", reason="allowed")
         tab.confirm()
         tab.shows("Terminated")
-        assert tab.page.evaluate("localStorage.length + document.cookie.length") == 0
+        assert tab.page.evaluate("document.cookie.length") == 0
 
-        tab.page.get_by_role("button", name="Sign out").click()
+        other = tab.page.context.new_page()
+        other.goto(tab.page.url)
+        expect(other.locator(".person")).to_have_text("deploy")
+        other.get_by_role("button", name="Sign out").click()
         tab.shows("Sign in")
         assert "guarded" not in tab.main.inner_text()
-        assert "secret" not in tab.page.evaluate("JSON.stringify(sessionStorage)")
+        assert "secret" not in tab.page.evaluate("JSON.stringify([sessionStorage, localStorage])")
         tab.open("workflows")
         sign_in(secret("shop"))
         tab.shows("default", within=tab.main.get_by_role("alert"))

@@ -18,7 +18,7 @@ SECRET = "bank-only-value"
 SECRET_FORMS = [SECRET.encode(), base64.b64encode(SECRET.encode()), base64.b64encode(json.dumps(SECRET).encode())]
 ROLES = {"root": "admin", "shop": "admin:shop", "auditor": "admin:shop reader:bank"}
 # Any role may call them. The overview has only the caller's namespaces.
-OPEN = {"GetSystemInfo", "GetClusterInfo", "GetOverview"}
+OPEN = {"GetSystemInfo", "GetClusterInfo", "GetOverview", "GetSignIn"}
 REFUSALS = {"PERMISSION_DENIED", "UNAUTHENTICATED", "UNIMPLEMENTED", 401, 403, 404, 501}
 METHODS = list(all_methods())
 

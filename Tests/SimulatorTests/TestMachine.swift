@@ -6,6 +6,7 @@ import RaftoralMessages
 import RaftoralTransport
 import RaftoralModel
 import RaftoralRuntime
+import RaftoralWeb
 import XCTest
 
 @_spi(Simulation) @testable import RaftoralCluster
@@ -188,7 +189,7 @@ final class TestMachine {
                     configuration, environment: environment, registry: registry,
                     logger: Logger(label: "n1") { _ in
                         SwiftLogNoOpLogHandler()
-                    })
+                    }, report: { _ in }, wire: { SignInCalls.start(in: $0) })
                 node.onStop = { [unowned test] in test.stopReason = $0 }
                 test.outcome = .success(node)
             } catch {

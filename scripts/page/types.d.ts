@@ -210,6 +210,12 @@ interface Schedule {
 type Job = Strings<"jobId" | "state" | "operationType" | "startTime" | "closeTime" | "identity" | "reason" | "query"> &
   Strings<"totalOperationCount" | "completeOperationCount" | "failureOperationCount">;
 
+// MARK: - proto/sign_in.proto
+
+type Grant = Strings<"token" | "refreshToken" | "name"> & { lifetimeSeconds?: number };
+/** What the browser stores. A fixed token has no times. */
+type Session = Strings<"id" | "token" | "refreshToken" | "name"> & { expiry?: number; renewal?: number; isSignedOut?: boolean };
+
 // MARK: - proto/diagnosis.proto
 
 interface Problem
@@ -284,6 +290,10 @@ interface ActivityInfo
 
 /** The response of each method that the page calls. */
 interface Calls {
+  GetSignIn: Strings<"issuer" | "name" | "address"> & { usesTls?: boolean; isProxied?: boolean };
+  BeginSignIn: Strings<"url">;
+  FinishSignIn: Grant;
+  SignOut: object;
   GetOverview: Overview;
   ResendCallbacks: Strings<"count" | "nextPageToken">;
   GetWaits: { waits?: Wait[] };

@@ -1,7 +1,9 @@
-// Calls of the node that served the page, and the caller's token.
+// Calls of the node that served the page.
+import { HOME, session, store, storeGrant, token } from "./session.js";
 
 export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, unavailable: 14, unauthenticated: 16 };
 const DIAGNOSIS = ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks"];
+const SIGN_IN = ["GetSignIn", "BeginSignIn", "FinishSignIn", "SignOut"];
 /** The task queue of Swift workflows. */
 export const FUNCTION_QUEUE = "raftoral/functions";
 
@@ -17,27 +19,73 @@ export class CallError extends Error {
 export const asCallError = (error) =>
   error instanceof CallError ? error : new CallError(2, error instanceof Error ? error.message : String(error));
 
-export const token = () => sessionStorage.getItem("token") ?? "";
+/** What the page knows of its node. */
+export const node = {
+  /** @type {Calls["GetSignIn"] | undefined} */
+  facts: undefined,
+  isProxied: location.pathname !== "/",
+};
 
-/** @param {string} text empty: sign out */
-export const setToken = (text) => sessionStorage.setItem("token", text.trim());
+/** Where commands reach the cluster. A proxy for HTTP does not pass gRPC on, whereas a forwarded port does. */
+export function grpcTarget() {
+  const { address, usesTls = false, isProxied } = node.facts ?? {};
+  if (address && (isProxied || node.isProxied)) return { address, tls: usesTls };
+  const tls = location.protocol === "https:";
+  return { address: `${location.hostname}:${location.port || (tls ? 443 : 80)}`, tls };
+}
 
 /** @param {keyof Calls} method */
 export function urlOf(method) {
-  const service = DIAGNOSIS.includes(method) ? "raftoral.DiagnosisService"
+  const service = DIAGNOSIS.includes(method) ? "raftoral.DiagnosisService" : SIGN_IN.includes(method) ? "raftoral.SignInService"
     : method === "ListNexusEndpoints" ? "temporal.api.operatorservice.v1.OperatorService"
       : "temporal.api.workflowservice.v1.WorkflowService";
   return new URL(`api/rpc/${service}/${method}`, location.href).href;
 }
 
+/** @type {Promise<void> | undefined} */
+let renewing;
+const isDue = () => Boolean(session().refreshToken) && (session().renewal ?? 0) <= Date.now();
+
+async function renew() {
+  if (!isDue()) return;
+  const old = session();
+  // The person may sign out while the call is open.
+  const isCurrent = () => session().refreshToken === old.refreshToken;
+  try {
+    const grant = await post("FinishSignIn", { refreshToken: old.refreshToken });
+    if (session().id === old.id) storeGrant({ ...grant, name: old.name }, old.id);
+  } catch (error) {
+    const isRefused = asCallError(error).code === Code.unauthenticated;
+    if (!isRefused && (old.expiry ?? 0) <= Date.now()) throw error;
+    if (isCurrent()) store(isRefused ? { ...old, refreshToken: "" } : { ...old, renewal: old.expiry });
+  }
+}
+
+/** Providers end a session whose refresh token is used twice, so tabs take turns. Browsers have locks only with HTTPS and on localhost. */
+const renewInTurn = () => navigator.locks?.request(HOME, async () => {
+  // What another tab has stored can arrive later than its lock.
+  await new Promise((resolve) => setTimeout(resolve, 250));
+  await renew();
+}) ?? renew();
+
+/**
+ * A call in the name of the person.
+ * @template {keyof Calls} Method
+ * @param {Method} method @param {object} request @param {{signal?: AbortSignal, seconds?: number}} options
+ */
+export async function call(method, request, options = {}) {
+  if (isDue()) await (renewing ??= renewInTurn().finally(() => (renewing = undefined)));
+  if (/[^ -~]/.test(token())) throw new CallError(Code.unauthenticated, "The token has a character that no token has.");
+  return post(method, request, { ...options, bearer: token() });
+}
+
 /**
  * Payloads travel as bytes, because JavaScript would round their 64-bit integers.
  * @template {keyof Calls} Method
- * @param {Method} method @param {object} request @param {{signal?: AbortSignal, seconds?: number}} options
+ * @param {Method} method @param {object} request @param {{signal?: AbortSignal, seconds?: number, bearer?: string}} options
  * @returns {Promise<Calls[Method]>}
  */
-export async function call(method, request, { signal, seconds = 30 } = {}) {
-  if (/[^ -~]/.test(token())) throw new CallError(Code.unauthenticated, "The token has a character that no token has.");
+export async function post(method, request, { signal, seconds = 30, bearer } = {}) {
   const controller = new AbortController();
   const abort = () => controller.abort();
   const timer = setTimeout(abort, seconds * 1000);
@@ -46,10 +94,12 @@ export async function call(method, request, { signal, seconds = 30 } = {}) {
   try {
     const response = await fetch(`${urlOf(method)}?noPayloadShorthand`, {
       method: "POST",
-      headers: { "Content-Type": "application/json", ...(token() && { Authorization: `Bearer ${token()}` }) },
+      headers: { "Content-Type": "application/json", "Raftoral-Page": "1", ...(bearer && { Authorization: `Bearer ${bearer}` }) },
       body: JSON.stringify(request),
       signal: controller.signal,
     });
+    // A node does not send this header.
+    if (response.headers.has("Server")) node.isProxied = true;
     if (response.ok) return await response.json();
     const status = await response.json().catch(() => ({}));
     throw new CallError(status.code ?? Code.unavailable, status.message ?? `${location.host} answers HTTP ${response.status}.`);

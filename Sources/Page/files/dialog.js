@@ -1,8 +1,9 @@
 // The dialog in which every action is confirmed. It shows the command line that does the same.
-import { asCallError, call, Code, randomId, token, urlOf } from "./api.js";
+import { asCallError, call, Code, grpcTarget, randomId, urlOf } from "./api.js";
 import { find, h, render } from "./dom.js";
 import { shellWord } from "./format.js";
 import { button, copyable } from "./parts.js";
+import { token } from "./session.js";
 import { refresh, route, shared } from "./visit.js";
 
 const dialog = /** @type {HTMLDialogElement} */ (find("dialog"));
@@ -40,9 +41,7 @@ export const send = (method, request) => call(method, { namespace: route().names
  */
 export function command(program, flags, ...names) {
   const { namespace } = route();
-  const all = { ...flags, namespace: namespace !== "default" && namespace, address: location.host, tls: false };
-  if (location.protocol === "https:") all.tls = true;
-  if (!location.port) all.address += all.tls ? ":443" : ":80";
+  const all = { ...flags, namespace: namespace !== "default" && namespace, ...grpcTarget() };
   const options = Object.entries(all).flatMap(([flag, values]) => [values].flat().map((value) => {
     if (typeof value !== "string") return value ? `--${flag}` : "";
     return value && `--${flag}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`;

@@ -1,18 +1,19 @@
 // The frame around the views: navigation, the verdict in the tab, and keys.
 import { activities } from "./activities.js";
-import { Code, setToken, token } from "./api.js";
+import { asCallError, Code, node, post } from "./api.js";
 import { batches } from "./batches.js";
 import { cluster } from "./cluster.js";
-import { closeDialog, drawDialog, showDialog } from "./dialog.js";
+import { closeDialog, drawDialog, showDialog, toast } from "./dialog.js";
 import { find, h, render } from "./dom.js";
 import { count, int, setClock, words } from "./format.js";
 import { operations } from "./operations.js";
 import { overview } from "./overview.js";
-import { button, empty, facts, link, muted, notes, verdict, when } from "./parts.js";
+import { button, empty, facts, link, notes, verdict, when } from "./parts.js";
 import { queues } from "./queues.js";
 import { run } from "./run.js";
 import { schedules } from "./schedules.js";
-import { signIn } from "./sign-in.js";
+import { session, token, watchSession } from "./session.js";
+import { openOwnNamespace, returnFromProvider, setToken, signIn, signInProblem, signOut } from "./sign-in.js";
 import { href, isDown, refresh, route, shared, Visit } from "./visit.js";
 import { workflows } from "./workflows.js";
 
@@ -35,9 +36,20 @@ function watchVerdict() {
   shared.overview = undefined;
   const own = new Visit(true);
   watch = own;
+  let isKnown = false;
   own.poll(async () => {
     const wasDown = isDown();
-    shared.overview = await own.call("GetOverview", {}, 15);
+    try {
+      if (!isKnown) node.facts = await own.call("GetSignIn", { namespace: undefined }, 15);
+      isKnown = true;
+      shared.overview = await own.call("GetOverview", {}, 15);
+    } catch (error) {
+      const { code } = asCallError(error);
+      // A token that cannot be sent must not hide the provider.
+      if (code === Code.unauthenticated) node.facts ??= await post("GetSignIn", {});
+      if (code === Code.denied && isKnown) await openOwnNamespace().catch(() => {});
+      throw error;
+    }
     setClock(shared.overview.nowMilliseconds);
     if (wasDown && !isDown()) refresh();
   });
@@ -59,15 +71,20 @@ function navigate(isNewCaller = false) {
   draw();
 }
 
-/** @param {string} text */
-function useToken(text) {
-  setToken(text);
+function restart() {
+  if (node.facts) node.facts.name = "";
   navigate(true);
+}
+
+function leave() {
+  signOut().catch((error) => toast(`You are signed out here, but the provider has not revoked the session: ${error.message}`));
+  restart();
 }
 
 function header() {
   const { view, namespace } = route();
   const { namespaces, stuckCount, cluster: report, role } = shared.overview ?? {};
+  const person = session().name || node.facts?.name;
   const current = view === "run" ? "workflows" : view;
   /** @type {Record<string, Child>} */
   const badges = {
@@ -84,15 +101,20 @@ function header() {
     h("div.buttons",
       h("select", { "aria-label": "Namespace", title: "Namespace", value: namespace, onchange },
         [...new Set([...(namespaces ?? []), namespace])].map((key) => h("option", { key, value: key }, key))),
-      token() ? button(["Sign out", role && muted(` ${role}`)], () => useToken(""))
-        : role === "reader" && button("Sign in", () => showDialog(() => signIn(undefined, useToken))),
+      person && h("span.person", { title: role ? `${person}, ${role}` : person }, person),
+      token() ? button("Sign out", leave)
+        : role === "reader" && button("Sign in", () => showDialog(() => signIn(undefined, restart))),
       button("?", showKeys, { class: "keys", "aria-label": "Keys", title: "Keys" }))));
 }
 
 function body() {
   const { view } = route();
   const refusal = watch?.error;
-  if (refusal && [Code.unauthenticated, Code.denied, Code.notFound].includes(refusal.code)) return signIn(refusal, useToken);
+  // Anyone may ask for the facts, so only the guard against other websites denies them.
+  if (refusal?.code === Code.denied && !node.facts) {
+    return h("div.sign-in", h("h1", "The node does not know this address"), h("p.notice.failed", { role: "alert" }, refusal.message));
+  }
+  if (refusal && [Code.unauthenticated, Code.denied, Code.notFound].includes(refusal.code)) return signIn(refusal, restart);
   const report = shared.overview?.cluster;
   if (isDown() && view !== "overview" && view !== "cluster") {
     return [verdict(report?.health, "h1", report?.verdict), notes(report),
@@ -102,6 +124,7 @@ function body() {
   const shown = content();
   const isStale = refusal && shared.overview;
   return [
+    !token() && signInProblem() && h("p.notice.failed", { key: "sign-in", role: "alert" }, signInProblem()),
     error && h("p.notice.failed", h("span", { role: "alert" }, error.message),
       isStale && [" What you see is from ", when(shared.overview?.nowMilliseconds), ". Try the address of another node."]),
     shown ? h("div.view", { class: isStale && "stale" }, shown) : !error && h("p.loading", "Loading…"),
@@ -166,7 +189,11 @@ addEventListener("hashchange", () => {
   if (document.activeElement === document.body) find("main").focus({ preventScroll: true });
 });
 document.addEventListener("visibilitychange", () => document.hidden || refresh());
-// Ages advance.
-setInterval(() => document.hidden || draw(), 1000);
-shared.draw = draw;
-navigate();
+render(find("#page"), h("main", h("p.loading", "Signing in…")));
+returnFromProvider().then(() => {
+  // Ages advance.
+  setInterval(() => document.hidden || draw(), 1000);
+  shared.draw = draw;
+  watchSession(restart);
+  navigate();
+});

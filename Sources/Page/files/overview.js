@@ -1,6 +1,6 @@
 // Is all well, and what is stuck? All of it comes from one call.
 import { start } from "./actions.js";
-import { FUNCTION_QUEUE } from "./api.js";
+import { FUNCTION_QUEUE, grpcTarget } from "./api.js";
 import { bulk } from "./bulk.js";
 import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
@@ -117,7 +117,7 @@ const usageLine = ({ runningCount, runningQuota, storedByteCount, storedByteQuot
     callsPerSecondQuota && `at most ${plural(callsPerSecondQuota, "call")} a second`));
 
 const firstSteps = () => empty("No workflows yet",
-  h("p", "Workers and clients of Temporal's SDKs connect to this address:"), copyable(`export TEMPORAL_ADDRESS=${location.host}`),
+  h("p", "Workers and clients of Temporal's SDKs connect to this address:"), copyable(`export TEMPORAL_ADDRESS=${grpcTarget().address}`),
   h("p", "Or try a workflow that comes with the program:"),
   copyable(command("raftoral workflow start", { type: "fibonacci", input: '{"n":10}' })),
   actionButton("Start a workflow", () => start(), "primary"));

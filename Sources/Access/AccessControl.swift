@@ -118,7 +118,7 @@ public final class AccessControl: @unchecked Sendable {
     {
         let proven = token?.refusal == nil ? token?.caller : nil
         // As on Temporal, an SDK can connect without any permission.
-        if proven?.kind == .jwt, caller.path.isExactly(TemporalWorkflowServicePath.getSystemInfo) { return nil }
+        if proven?.kind == .jwt, caller.path.isExactly(TemporalPath.getSystemInfo) { return nil }
         var name = proven?.name
         for rule in rules.policy?.rules ?? [] {
             switch rule.subject {

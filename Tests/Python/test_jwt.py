@@ -128,7 +128,7 @@ def test_the_permissions_of_temporal(node, issuer):
     read, work = {"DescribeNamespace", "ListSchedules", "PollWorkflowExecutionUpdate"}, {"DescribeNamespace", "ResetStickyTaskQueue"}
     write = read | work | {"SignalWorkflowExecution"}
     admin = write | {"UpdateNamespace", "RegisterNamespace", "DeleteNamespace"}
-    cluster = {"ListNamespaces", "ListNexusEndpoints", "/raftoral.ClusterService/EndBackup"}
+    cluster = {"ListNamespaces", "ListClusters", "GetNexusEndpoint", "ListNexusEndpoints", "/raftoral.ClusterService/EndBackup"}
     for permissions, expected in [
         (["shop:read"], read),
         (["shop:worker"], work),

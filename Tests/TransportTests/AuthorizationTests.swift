@@ -63,7 +63,7 @@ final class AuthorizationTests: XCTestCase {
         rig.server.authorizePatiently { _ in decision }
         rig.echo()
         func call(byteCount: Int = 1) {
-            rig.channel.unary(path, [UInt8](repeating: 1, count: byteCount)) { result in
+            rig.channel.unary(path, [UInt8](repeating: 1, count: byteCount), timeout: .seconds(60)) { result in
                 if case .failure(let status) = result { codes.append(status.code) } else { codes.append(.ok) }
             }
             rig.world.run()

@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralMessages
 
 /// An entry `NAMESPACE:LEVEL` of the claim `permissions`, with the meaning that Temporal's default authorizer gives it.
 struct TemporalPermission {
@@ -44,11 +43,11 @@ struct TemporalPermission {
     /// Temporal draws this line as proto/methods.toml does, except for four methods.
     private static func reads(_ role: Method.Role, _ path: String) -> Bool {
         guard AccessRole.reader.covers(role) else {
-            return role == .operator_ && path.isExactly(TemporalWorkflowServicePath.pollWorkflowExecutionUpdate)
+            return role == .operator_ && path.isExactly(TemporalPath.pollWorkflowExecutionUpdate)
         }
-        return !path.isExactly(TemporalOperatorServicePath.listClusters)
-            && !path.isExactly(TemporalOperatorServicePath.getNexusEndpoint)
-            && !path.isExactly(TemporalOperatorServicePath.listNexusEndpoints)
+        return !path.isExactly(TemporalPath.listClusters)
+            && !path.isExactly(TemporalPath.getNexusEndpoint)
+            && !path.isExactly(TemporalPath.listNexusEndpoints)
     }
 }
 
@@ -61,7 +60,19 @@ extension Method {
     /// `NAMESPACE:admin` in a JWT allows these calls for that name. The access file allows them only for the whole cluster.
     static func createsOrDeletesNamespace(_ role: Role, _ path: String) -> Bool {
         role == .admin
-            && (path.isExactly(TemporalWorkflowServicePath.registerNamespace)
-                || path.isExactly(TemporalOperatorServicePath.deleteNamespace))
+            && (path.isExactly(TemporalPath.registerNamespace)
+                || path.isExactly(TemporalPath.deleteNamespace))
     }
+}
+
+/// The methods that Temporal authorizes in another way than proto/methods.toml. This module lies below their generated names.
+enum TemporalPath {
+    static let getSystemInfo = "/temporal.api.workflowservice.v1.WorkflowService/GetSystemInfo"
+    static let pollWorkflowExecutionUpdate =
+        "/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowExecutionUpdate"
+    static let registerNamespace = "/temporal.api.workflowservice.v1.WorkflowService/RegisterNamespace"
+    static let deleteNamespace = "/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace"
+    static let listClusters = "/temporal.api.operatorservice.v1.OperatorService/ListClusters"
+    static let getNexusEndpoint = "/temporal.api.operatorservice.v1.OperatorService/GetNexusEndpoint"
+    static let listNexusEndpoints = "/temporal.api.operatorservice.v1.OperatorService/ListNexusEndpoints"
 }

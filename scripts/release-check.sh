@@ -61,6 +61,11 @@ jwt() {
     make build && python=$(scripts/venv.sh) && go build -C Tests/GoWorker -o "$worker" || return
     RAFTORAL=.build/release/raftoral RAFTORAL_GO_WORKER=$worker "$python" -m pytest -q Tests/Python/test_jwt_workers.py
 }
+bounds() {
+    local python
+    make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_BOUNDS=1 "$python" -m pytest -q Tests/Python/test_namespace_limits.py
+}
 address() { make test-asan; }
 thread() { make test-tsan; }
 # Whether they run, not what they measure.
@@ -72,7 +77,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn temporal everything promotion failover ui seaweedfs jwt address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate models kills churn temporal everything promotion failover ui seaweedfs jwt bounds address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

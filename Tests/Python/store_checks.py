@@ -37,6 +37,8 @@ def contradictions(store):
         "run_counts differs from the runs": """SELECT * FROM (SELECT namespace, type, status, count(*) FROM run_states GROUP BY 1, 2, 3
             EXCEPT SELECT * FROM run_counts) UNION ALL SELECT * FROM (SELECT * FROM run_counts
             EXCEPT SELECT namespace, type, status, count(*) FROM run_states GROUP BY 1, 2, 3)""",
+        "stored_bytes differs from the runs": """SELECT namespace, sum(count) FROM (SELECT * FROM stored_bytes WHERE namespace >= 0
+            UNION ALL SELECT namespace & 1073741823, -history_bytes FROM run_states) GROUP BY 1 HAVING sum(count) != 0""",
         "wait_groups differs from run_waits": """SELECT * FROM (SELECT namespace, wait, count(*) FROM run_waits GROUP BY 1, 2
             EXCEPT SELECT namespace, wait, count FROM wait_groups) UNION ALL SELECT * FROM (SELECT namespace, wait, count FROM wait_groups
             EXCEPT SELECT namespace, wait, count(*) FROM run_waits GROUP BY 1, 2)""",

@@ -11,8 +11,9 @@ import pytest
 import raftoral_pb2 as pb
 import stored_features
 import stored_runs
-from nodes import PATIENCE, failure, fibonacci, free_port, json_payload, wait_for_voters
+from nodes import PATIENCE, failure, fibonacci, free_port, json_payload, wait_for, wait_for_voters
 from releases import RELEASES, read_json, unpack
+from store_checks import copied_store
 
 TEN_YEARS_MS = 315_360_000_000
 
@@ -192,6 +193,21 @@ def open_stored(processes, folder, form):
         code, out, err = processes.run("log", "verify", "data")
     assert code == 0, out + err
     return processes.node("--data-dir", "data", port=port).wait_until_running()
+
+
+@pytest.mark.parametrize(("release", "form"), [("8b00aee", "backup"), ("343bc61", "stopped"), ("95044a7", "killed")])
+def test_the_usage_includes_the_histories_that_a_release_has_stored(processes, release, form):
+    node = open_stored(processes, RELEASES / release, form)
+
+    def reported(name):
+        return json.loads(processes.run("namespace", "describe", name, "--output", "json", "--address", node.address)[1]).get("usage", {})
+
+    def is_exact():
+        with copied_store(processes, node) as store:
+            sizes = store.execute("SELECT namespace, sum(history_bytes) FROM executions GROUP BY 1").fetchall()
+        return sizes and all(reported(name).get("storedBytes") == size for name, size in sizes)
+
+    wait_for("the usage is the size of the stored histories", is_exact)
 
 
 @pytest.mark.parametrize("form", ["killed", "stopped", "backup"])

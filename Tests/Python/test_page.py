@@ -10,6 +10,7 @@ from nexus_player import NexusPlayer
 from nodes import Processes, Program, wait_for
 from page_browser import VIEWS, Tab, launch_browser
 from playwright.sync_api import expect
+from quota_tenant import Tenant
 from temporal_player import Player, command, payloads
 from temporalio.client import WorkflowHistory
 
@@ -76,6 +77,16 @@ def test_the_files_stay_small():
     code = re.sub(r"/\*\*.*?\*/|^ *//[^\n]*|^ +", "", scripts, flags=re.DOTALL | re.MULTILINE)
     assert len(code.encode()) < 104 * 1024
     assert len("".join(texts.values()).encode()) < 144 * 1024
+
+
+def test_the_overview_shows_the_usage_and_a_reached_quota(tab, node, processes):
+    tenant = Tenant(processes, node, "limited")
+    tenant.command("create", "--max-running", 1, "--max-stored-bytes", "2GiB", "--max-calls-per-second", 500)
+    tenant.start()
+    tab.open("overview", ns="limited")
+    tab.shows("1 of 1 running", "of 2 GiB stored", "at most 500 calls a second", "has reached its quota")
+    tab.page.goto("about:blank")
+    tenant.command("delete", "--yes")
 
 
 # MARK: - A run

@@ -138,6 +138,7 @@ def test_the_commands_show_what_was_set(raftoral):
     assert "'raftoral namespace update'" in raftoral("namespace", "create", "shop", code=1)
     raftoral("namespace", "update", "shop", "--email", "ada@example.com", "--data", "b=")
     found = described("shop")
+    assert found.pop("usage")["running"] == 0
     assert found.pop("id") and found == {
         "name": "shop", "state": "registered", "retention": "1d12h", "retentionSeconds": 129_600,
         "description": "red\x1b[31m", "email": "ada@example.com", "data": {"a": "1=2", "b": ""},
@@ -223,6 +224,7 @@ def test_a_role_for_one_namespace_counts_only_there(processes, tmp_path):
     assert code("clerk", "variable", "put", "color", "blue") == NOT_ALLOWED
     change = ("namespace", "update", "--retention", "7d")
     assert [code("keeper", *change, "shop"), code("keeper", *change, "bank"), code("clerk", *change, "shop")] == [0, 5, 5]
+    assert [code(name, "namespace", "update", "shop", "--max-running", "9") for name in ("keeper", "root")] == [NOT_ALLOWED, 0]
     assert code("keeper", "namespace", "create", "own") == code("keeper", "backup", "--out", "all.sqlite") == NOT_ALLOWED
 
     def describe(name, namespace, **run):

@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} are near a limit"
           runbook: docs/operating/monitoring.md#raftoralnearlimit
+      - alert: RaftoralNearQuota
+        expr: max by (job, namespace, resource) (raftoral_namespace_usage / (raftoral_namespace_quota > 0)) >= 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota {{ $labels.resource }}"
+          runbook: docs/operating/monitoring.md#raftoralnearquota
       - alert: RaftoralTerminated
         expr: sum by (job, namespace, type) (raftoral_problems{reason="Terminated"}) > 0
         for: 1m

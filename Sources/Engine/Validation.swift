@@ -18,7 +18,9 @@ public enum Validation {
         if let reason { throw .invalid(reason) }
     }
 
-    package static func payload(_ byteCount: Int, _ limits: RunLimits, _ field: String = "Blob data") -> String? {
+    public static func payload(_ byteCount: Int, _ field: String = "Blob data", within limits: RunLimits = .standard)
+        -> String?
+    {
         byteCount > limits.payloadByteCount ? "\(field) size exceeds limit." : nil
     }
 
@@ -63,7 +65,9 @@ public enum Validation {
 
     // MARK: - Calls
 
-    public static func start(_ start: Temporal.StartWorkflowExecutionRequest, _ limits: RunLimits) -> String? {
+    public static func start(_ start: Temporal.StartWorkflowExecutionRequest, _ limits: RunLimits = .standard)
+        -> String?
+    {
         if start.workflowID.isEmpty { return "WorkflowId is not set on request." }
         if start.workflowType?.name.isEmpty ?? true { return "WorkflowType is not set on request." }
         if start.taskQueue?.name.isEmpty ?? true { return "Missing TaskQueue." }
@@ -86,10 +90,12 @@ public enum Validation {
             ?? event(start.byteCount + start.completionCallbacks.byteCount)
     }
 
-    public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest, _ limits: RunLimits) -> String? {
+    public static func signal(_ signal: Temporal.SignalWorkflowExecutionRequest, _ limits: RunLimits = .standard)
+        -> String?
+    {
         if signal.signalName.isEmpty { return "SignalName is not set on request." }
         return name(signal.signalName, "SignalName") ?? name(signal.requestID, "RequestId")
-            ?? payload(signal.input.count, limits) ?? event(signal.input.count + signal.header.count)
+            ?? payload(signal.input.count, within: limits) ?? event(signal.input.count + signal.header.count)
     }
 
     /// What holds for every new run: that of a start, a child, or continue-as-new.
@@ -112,7 +118,7 @@ public enum Validation {
                 run.workflowRunTimeout, "WorkflowRunTimeout")
             ?? duration(run.workflowTaskTimeout, "WorkflowTaskTimeout")
         let waits = duration(run.workflowStartDelay, "WorkflowStartDelay") ?? policy(run.retryPolicy)
-        let sizes = payload(run.input.count, limits) ?? cappedPayload(run.listedByteCount, limits, "Memo")
+        let sizes = payload(run.input.count, within: limits) ?? cappedPayload(run.listedByteCount, limits, "Memo")
         return names ?? timeouts ?? waits ?? sizes
     }
 
@@ -173,16 +179,16 @@ public enum Validation {
         case .signalExternalWorkflowExecutionCommandAttributes(let signal):
             bad(
                 .badSignalWorkflowExecutionAttributes,
-                name(signal.execution?.workflowID, "WorkflowId") ?? payload(signal.input.count, limits))
+                name(signal.execution?.workflowID, "WorkflowId") ?? payload(signal.input.count, within: limits))
         case .recordMarkerCommandAttributes(let marker):
             bad(
                 .badRecordMarkerAttributes,
                 name(marker.markerName, "MarkerName")
-                    ?? payload(marker.details.values.reduce(0) { $0 + $1.count }, limits))
+                    ?? payload(marker.details.values.reduce(0) { $0 + $1.count }, within: limits))
         case .completeWorkflowExecutionCommandAttributes(let end):
-            bad(.badCompleteWorkflowExecutionAttributes, payload(end.result.count, limits, "Result"))
+            bad(.badCompleteWorkflowExecutionAttributes, payload(end.result.count, "Result", within: limits))
         case .failWorkflowExecutionCommandAttributes(let end):
-            bad(.badFailWorkflowExecutionAttributes, payload(end.failure.count, limits, "Failure"))
+            bad(.badFailWorkflowExecutionAttributes, payload(end.failure.count, "Failure", within: limits))
         default: nil
         }
     }
@@ -198,7 +204,7 @@ public enum Validation {
             duration(asked.startToCloseTimeout, "StartToCloseTimeout")
             ?? duration(asked.heartbeatTimeout, "HeartbeatTimeout")
         if let reason = names ?? schedule ?? attempt { return reason }
-        return policy(asked.retryPolicy) ?? payload(asked.input.count, limits)
+        return policy(asked.retryPolicy) ?? payload(asked.input.count, within: limits)
     }
 }
 

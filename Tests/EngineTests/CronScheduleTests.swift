@@ -85,8 +85,8 @@ final class CronScheduleTests: XCTestCase {
     func test_aScheduleHasAtMostAThousandBytes() {
         var request = Bench().request
         request.cronSchedule = String(repeating: "1,", count: 495) + "10 * * * *"
-        XCTAssertNil(Validation.start(request, .standard))
+        XCTAssertNil(Validation.start(request))
         request.cronSchedule += " "
-        XCTAssertEqual(Validation.start(request, .standard)?.hasPrefix("CronSchedule"), true)
+        XCTAssertEqual(Validation.start(request)?.hasPrefix("CronSchedule"), true)
     }
 }

@@ -17,7 +17,7 @@ final class ValidationTests: XCTestCase {
     func test_aStartIsRefusedForEachFault() {
         var valid = bench.request
         (valid.workflowID, valid.input) = (longest, largest)
-        XCTAssertNil(Validation.start(valid, .standard))
+        XCTAssertNil(Validation.start(valid))
         let faults: [String: (inout Temporal.StartWorkflowExecutionRequest) -> Void] = [
             "WorkflowId": { $0.workflowID += "x" }, "Blob": { $0.input.append(0) },
             "Memo": { $0.memo = .init(fields: ["m": $0.input]) },
@@ -30,7 +30,7 @@ final class ValidationTests: XCTestCase {
         for (word, fault) in faults {
             var start = valid
             fault(&start)
-            XCTAssertEqual(Validation.start(start, .standard)?.contains(word), true, word)
+            XCTAssertEqual(Validation.start(start)?.contains(word), true, word)
         }
     }
 

@@ -91,7 +91,9 @@ extension Temporal.StartActivityExecutionRequest {
 }
 
 extension Validation {
-    public static func start(_ start: Temporal.StartActivityExecutionRequest, _ limits: RunLimits) -> String? {
+    public static func start(_ start: Temporal.StartActivityExecutionRequest, _ limits: RunLimits = .standard)
+        -> String?
+    {
         if start.activityID.isEmpty { return "activityId is not set" }
         if start.activityType?.name.isEmpty ?? true { return "activityType is not set" }
         if start.taskQueue?.name.isEmpty ?? true { return "taskQueue is not set" }
@@ -101,7 +103,7 @@ extension Validation {
         }
         if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }
         if case .unrecognized = start.idConflictPolicy { return "id_conflict_policy has an unknown value" }
-        return priority(start.priority) ?? payload(start.input.count, limits) ?? callbacks(
+        return priority(start.priority) ?? payload(start.input.count, within: limits) ?? callbacks(
             start.completionCallbacks, start.onConflictOptions)
             ?? event(start.input.count + start.header.count + start.userMetadata.count)
     }

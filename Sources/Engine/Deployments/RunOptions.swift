@@ -60,10 +60,11 @@ extension Validation {
         return versioningOverride(options.versioningOverride) ?? priority(options.priority)
     }
 
-    package static func operations(afterReset operations: [Temporal.PostResetOperation]) -> String? {
+    package static func operations(afterReset operations: [Temporal.PostResetOperation], _ limits: RunLimits) -> String?
+    {
         operations.lazy.compactMap { operation -> String? in
             switch operation.variant {
-            case .signalWorkflow(let asked): signal(asked.request)
+            case .signalWorkflow(let asked): signal(asked.request, limits)
             case .updateWorkflowOptions(let asked): options(asked.workflowExecutionOptions, asked.updateMask)
             case nil: "an operation after a reset needs signal_workflow or update_workflow_options"
             }

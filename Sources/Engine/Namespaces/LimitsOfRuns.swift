@@ -1,7 +1,7 @@
 import RaftoralEngineMessages
 
 extension RunLimits {
-    package static let standard = RunLimits(of: NamespaceRecord())
+    public static let standard = RunLimits(of: NamespaceRecord())
 
     init(of record: NamespaceRecord) {
         self.init(

@@ -95,7 +95,9 @@ extension Temporal.StartNexusOperationExecutionRequest {
 }
 
 extension Validation {
-    public static func start(_ start: Temporal.StartNexusOperationExecutionRequest, _ limits: RunLimits) -> String? {
+    public static func start(_ start: Temporal.StartNexusOperationExecutionRequest, _ limits: RunLimits = .standard)
+        -> String?
+    {
         if start.operationID.isEmpty { return "operation_id is required" }
         if start.endpoint.isEmpty { return "endpoint is required" }
         if case .unrecognized = start.idReusePolicy { return "id_reuse_policy has an unknown value" }

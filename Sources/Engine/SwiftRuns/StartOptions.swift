@@ -76,7 +76,7 @@ extension Temporal.StartWorkflowExecutionRequest {
         // The input has the limit of Swift workflows.
         var checked = self
         checked.input = []
-        if let reason = Validation.start(checked, .standard) { throw .invalid(reason) }
+        if let reason = Validation.start(checked) { throw .invalid(reason) }
     }
 }
 

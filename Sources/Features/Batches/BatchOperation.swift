@@ -62,7 +62,7 @@ extension BatchOperation {
         case .resetOperation(let asked):
             return asked.target == nil
                 ? "the batch job needs the workflow task or the build to reset to"
-                : Validation.operations(afterReset: asked.postResetOperations)
+                : Validation.operations(afterReset: asked.postResetOperations, limits)
         case .updateWorkflowOptionsOperation(let asked):
             return Validation.options(asked.workflowExecutionOptions, asked.updateMask)
         case .unpauseActivitiesOperation(let asked):

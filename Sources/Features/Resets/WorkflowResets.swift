@@ -8,7 +8,10 @@ package enum WorkflowResets: FeatureCalls {
     package static func start(in workflows: Workflows, _ router: Router) {
         router.serve { (call, asked: Temporal.ResetWorkflowExecutionRequest) in
             guard call.accept(asked.workflowExecution),
-                call.accept(unless: Validation.operations(afterReset: asked.postResetOperations)),
+                call.accept(
+                    unless: Validation.operations(
+                        afterReset: asked.postResetOperations,
+                        workflows.engine.namespaces.limits(of: asked.namespaceName))),
                 asked.postResetOperations.isEmpty || workflows.hasDeployments(call)
             else { return }
             var request = asked

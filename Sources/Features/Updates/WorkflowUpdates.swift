@@ -223,7 +223,7 @@ extension Temporal.UpdateWorkflowExecutionRequest {
         let names =
             Validation.name(updateID, "UpdateId") ?? Validation.name(request.meta?.identity, "Identity")
             ?? Validation.name(request.requestID, "RequestId")
-        return names ?? Validation.payload(request.input.count, limits) ?? Validation.callbacks(of: request)
+        return names ?? Validation.payload(request.input.count, within: limits) ?? Validation.callbacks(of: request)
     }
 
     fileprivate func problem(

@@ -205,7 +205,7 @@ final class PendingQueries {
         guard let query = remove(number) else { return false }
         if result.resultType == .failed {
             query.call.failQuery(String(decoding: result.errorMessage, as: UTF8.self), result.failure)
-        } else if let reason = Validation.payload(result.answer.count, query.run.limits) {
+        } else if let reason = Validation.payload(result.answer.count, within: query.run.limits) {
             query.call.failQuery(reason)
         } else {
             query.call.respond(query.run.queryResponse(result.answer, for: query.call))

@@ -156,7 +156,9 @@ package struct TemporalService: NamespaceService {
         guard let query = request.query else { return call.fail(.invalidArgument, "Query is not set on request.") }
         guard !query.queryType.isEmpty else { return call.fail(.invalidArgument, "QueryType is not set on request.") }
         let size = query.queryArgs.count + query.header.count
-        guard call.accept(unless: Validation.name(query.queryType, "QueryType") ?? Validation.payload(size, runLimits))
+        guard
+            call.accept(
+                unless: Validation.name(query.queryType, "QueryType") ?? Validation.payload(size, within: runLimits))
         else {
             return
         }

@@ -184,7 +184,7 @@ struct NexusRoutes {
         } catch {
             throw GRPCStatus(.invalidArgument, "the body cannot be read: \(error)")
         }
-        if let problem = Validation.payload(payload.count, .standard, "Input") {
+        if let problem = Validation.payload(payload.count, "Input") {
             throw GRPCStatus(.invalidArgument, problem)
         }
         // A request that is forwarded again after a change of leader must start nothing twice.

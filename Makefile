@@ -23,7 +23,7 @@ UNOPTIMIZED ?= Generated/OperatorMessages ClientCommands
 dist simulate simulate-speed: UNOPTIMIZED =
 # These folders are compiled last, one after the other, and a plain workflow spends under 1 % of its instructions in them. A
 # cluster to try things does not wait for their optimization, unless `make build` has done it.
-LAST_FOLDERS = Features Legacy Web Archive ObjectStores Node Raftoral CommandLine
+LAST_FOLDERS = Features Legacy Web Audit Archive ObjectStores Node Raftoral CommandLine
 TRIAL_BUILD = $(MAKE) --no-print-directory program UNOPTIMIZED='$(UNOPTIMIZED) $(if $(wildcard .build/optimized),,$(LAST_FOLDERS))'
 SWIFT_BUILD = env RAFTORAL_UNOPTIMIZED='$(if $(filter release,$(CONFIGURATION)),$(UNOPTIMIZED))' \
 	scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))

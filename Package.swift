@@ -25,6 +25,7 @@ let imports: KeyValuePairs = [
     "Archive": "Raft Storage Protobuf Messages Access Cluster CArchiveShims CZstd DequeModule",
     "ProtoJSON": "Transport Protobuf CMessages CPublicAPI",
     "Web": "Transport Messages Access ProtoJSON Router Cluster Page Logging Glibc",
+    "Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor Logging",
     "Model": "Messages",
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
     "Engine": "Protobuf Messages TemporalMessages EngineMessages Model DequeModule HeapModule",
@@ -34,9 +35,9 @@ let imports: KeyValuePairs = [
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient ProtoJSON Model Engine Router Cluster Workflows DequeModule",
     "Legacy": "Storage Messages TemporalMessages EngineMessages Model Engine Router Cluster Workflows DequeModule",
     "Node":
-        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Cluster Archive Workflows Features Legacy Logging Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster Archive Workflows Features Legacy Logging Glibc",
     "Raftoral":
-        "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
+        "Raft Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Cluster Archive Model Runtime Engine Node Web Audit Reactor ObjectStores CoreMetrics Logging FoundationEssentials Glibc Synchronization",
     "Testing": "Storage Reactor Cluster Raftoral Logging",
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
@@ -45,7 +46,7 @@ let imports: KeyValuePairs = [
     "CommandLine":
         "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":
-        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
+        "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
     "SimulatorName": "Simulator",
     "SimulatorCommand": "Simulator ArgumentParser Foundation",
 ]

@@ -30,6 +30,9 @@ public struct NodeConfiguration: Sendable {
     public var limits: Limits
     /// Who may call what. Nil: everybody everything.
     public var access: AccessControl?
+    /// A file to which `RunningNode` appends a line of JSON for each change, backup and refusal over the network; `-` is standard
+    /// output. The node does not start if it cannot open the file. Nil: administrative changes go to the node's log.
+    public var auditLog: String?
     /// Whether the node's port also serves the HTTP API and the page.
     public var servesHTTP = true
     /// False: the HTTP API without the page.

@@ -68,6 +68,8 @@ struct DevOptions: ParsableArguments {
 
     @OptionGroup var http: HTTPOptions
 
+    @OptionGroup var audit: AuditOptions
+
     @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
 
     @Flag(help: "Serve no page. The HTTP API stays.")
@@ -87,7 +89,7 @@ struct DevOptions: ParsableArguments {
     func run() throws {
         guard nodes > 1 else { return try ServerProcess.run(try settings()) }
         let logging = ["--log-level=\(try level().rawValue)", "--log-format=\(try settings().logFormat.rawValue)"]
-        let flags = resources.flags + http.flags + outside.flags + logging
+        let flags = resources.flags + http.flags + audit.flags + outside.flags + logging
         try LocalCluster.run(addresses: try addresses(), folder: folder, flags: flags)
     }
 
@@ -99,6 +101,9 @@ struct DevOptions: ParsableArguments {
             throw ValidationError(
                 "--namespace, --search-attribute, --admin-address, --metrics-port and --headless are for one node: "
                     + "leave them out, or --nodes.")
+        }
+        guard audit.auditLog != "-" else {
+            throw ValidationError("With --nodes, give --audit-log a file: all nodes append to it.")
         }
         guard (1...65_536 - nodes).contains(Int(first.port)) else {
             throw ValidationError("With --nodes \(nodes), the port is from 1 to \(65_536 - nodes).")
@@ -120,6 +125,7 @@ struct DevOptions: ParsableArguments {
             address: address, dataDirectory: folder ?? "/data", bootstrap: true, hostName: "127.0.0.1")
         configuration.development = try developmentSettings()
         configuration.servesPage = !headless
+        configuration.auditLog = audit.auditLog
         http.apply(to: &configuration)
         outside.apply(to: &configuration)
         resources.apply(to: &configuration.limits)

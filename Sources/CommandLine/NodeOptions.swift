@@ -35,6 +35,8 @@ struct NodeOptions: ParsableArguments {
 
     @OptionGroup var http: HTTPOptions
 
+    @OptionGroup var audit: AuditOptions
+
     @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
 
     @OptionGroup(title: "Archive") var archiving: ArchiveOptions
@@ -66,6 +68,7 @@ struct NodeOptions: ParsableArguments {
         configuration.clientAddress = clientAddress
         configuration.archive = archiving.configuration
         configuration.abandonedArchiveIndex = archiving.abandonArchive
+        configuration.auditLog = audit.auditLog
         http.apply(to: &configuration)
         outside.apply(to: &configuration)
         resources.apply(to: &configuration.limits)

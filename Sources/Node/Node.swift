@@ -4,6 +4,7 @@ import RaftoralCluster
 import RaftoralFeatures
 import RaftoralLegacy
 import RaftoralMessages
+import RaftoralRouter
 import RaftoralRuntime
 import RaftoralTelemetry
 import RaftoralWorkflows
@@ -32,6 +33,7 @@ public final class Node {
 
     let cluster: Cluster
     package let workflows: Workflows
+    package var auditor: (any Auditor)? { cluster.router.auditor }
 
     private init(_ cluster: Cluster, registry: WorkflowRegistry) {
         guard let machine = cluster.machine as? EngineMachine else {

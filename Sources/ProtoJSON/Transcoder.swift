@@ -157,11 +157,4 @@ extension MessageType {
         }
         return fields
     }
-
-    /// The string that an encoded message has at the path; nil if it is empty or no string.
-    package func text(at path: String, in message: [UInt8]) -> String? {
-        guard let fields = fields(at: path), fields.last?.kind == .string else { return nil }
-        let bytes = fields.reduce(message[...]) { NumberedFields($0).bytes($1.number) }
-        return bytes.isEmpty ? nil : shortened(String(decoding: bytes, as: UTF8.self), byteCountMax: 256)
-    }
 }

@@ -1,5 +1,6 @@
 import Logging
 import RaftoralAccess
+import RaftoralAudit
 import RaftoralBase
 import RaftoralCluster
 import RaftoralMessages
@@ -102,6 +103,9 @@ public final class RunningNode: WorkflowClient {
         let workflows = registry
         try configuration.prepareOutsideCalls()
         let archive = try await ArchiveSetup.open(for: configuration, on: loop, disk: disk, logger: logger)
+        let auditLog = try configuration.openAuditLog()
+        var isStarted = false
+        defer { if !isStarted { auditLog?.close() } }
         let started = try await loop.hop { () -> Result<RunningNode, NodeError> in
             var generator = SystemRandomNumberGenerator()
             var configuration = configuration
@@ -138,11 +142,12 @@ public final class RunningNode: WorkflowClient {
                     configuration, environment: security.environment, registry: workflows, logger: logger,
                     report: report
                 ) {
-                    WebServer.start(in: $0, logger: logger)
+                    WebServer.start(in: $0)
                     archive?.value.start(in: $0)
                     SignInCalls.start(in: $0, provider: security.providerClient)
+                    AuditTrail.start(in: $0, output: auditLog, logger: logger)
                 }
-                node.onStop = onStop
+                node.onStop = { [auditor = node.auditor] error in auditor?.close { onStop(error) } }
                 security.report(to: node.context.problems)
                 node.context.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 admin?.node = node
@@ -157,7 +162,9 @@ public final class RunningNode: WorkflowClient {
                 return .failure(error)
             }
         }
-        return try started.get()
+        let running = try started.get()
+        isStarted = true
+        return running
     }
 
     /// Leaves in order: no new calls, leadership handed over, calls under way finished, then everything closed. What is
@@ -172,6 +179,7 @@ public final class RunningNode: WorkflowClient {
         try? await loop.hop { [bound, admin, security] in
             security.value.keys?.provider?.maySave = false
             await bound.value.shutdown(grace: grace)
+            if let auditor = bound.value.auditor { await completed { done in auditor.close { done(()) } } }
             admin.value?.close()
             security.value.close()
             (security.value.environment.httpClient as? CurlClient)?.close()

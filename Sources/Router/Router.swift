@@ -80,6 +80,10 @@ package final class Router {
     package var onRefusal: (Caller, _ needed: Method.Role, GRPCStatus) -> Void = { _, _, _ in }
     /// Serves the paths of HTTP that stand for no method. False: the path is none of them.
     package var serveOtherHTTP: (HTTPExchange, RequestTarget) -> Bool = { _, _ in false }
+    /// Set it before `open`.
+    package var auditor: (any Auditor)?
+    /// Gives `ServiceCall.principal`. Nil: the node authenticates nobody.
+    package var identify: ((Caller) -> [UInt8])?
 
     package let server: GRPCServer
     package let answers: AnswerGate
@@ -124,7 +128,12 @@ package final class Router {
         let route = Route(claim(Request.methodPath), handler)
         routes[ObjectIdentifier(Request.self)] = route
         let check = requestCheck(route.method.path)
-        server.unary(route.method.path) { [self] call, bytes in receive(call, bytes, route, check) }
+        // The calls that go to the leader, such as polls, cause no event in their caller's name.
+        let causesEvents = route.method.audit != .none && route.method.node == .any
+        server.unary(route.method.path) { [self] call, bytes in
+            if causesEvents, let identify { call.principal = identify(call.caller) }
+            receive(call, bytes, route, check)
+        }
         encodedRoutes[route.method.path] = { $0.receive($1, $2, route, check) }
         guard route.method.node == .leader else { return route }
         forwardedRoutes[route.method.path] = { router, call, bytes in
@@ -162,6 +171,7 @@ package final class Router {
 
     @inline(__always)
     private func admit<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+        call.audited?.request = .decoded(request)
         if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) { return call.fail(refusal) }
         let call = guarded(call, route)
         guard let timeout = route.timeoutMilliseconds, call.deadline == nil else {
@@ -194,6 +204,9 @@ package final class Router {
     package func open(access: AccessControl?) {
         self.access = access
         if let access {
+            identify = { [principals = Principals()] in access.principal(of: $0).map(principals.encoded) ?? [] }
+        }
+        if let access {
             // The request has not been read yet, so a role for any namespace will do for now.
             server.authorizePatiently { [onRefusal] caller in
                 let role = caller.need.role
@@ -209,6 +222,7 @@ package final class Router {
                 policy.need.isOfNamespace = method.namespace == .any || method.isForNamedNamespace
             }
             policy.dismissal = methods[path]?.whenUnready ?? .stays
+            policy.isRecorded = methods[path].flatMap { auditor?.watches($0) } ?? false
             policy.isCallerProbed = path == ForwardedCall.methodPath
             switch methods[path]?.size ?? .normal {
             case .normal: break
@@ -368,6 +382,7 @@ package final class Router {
 
 extension Route {
     fileprivate func refuse(_ call: any ServiceCall, _ refusal: RequestRefusal, _ bytes: UnsafeRawBufferPointer) {
+        call.audited?.request = .refused(Array(bytes))
         guard let refuse else { return call.fail(refusal.status) }
         refuse(call, refusal, Array(bytes))
     }

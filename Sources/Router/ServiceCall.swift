@@ -23,6 +23,10 @@ package protocol ServiceCall: AnyObject {
     var clientName: String { get }
     /// Who has made it, over gRPC or HTTP. Nil for a call within the process, and for one that another node has passed on.
     var origin: Caller? { get }
+    /// The caller that this node has authenticated, as history events have it. Empty if there is none, or the call causes no event.
+    var principal: [UInt8] { get }
+    /// Only the call that the transport has made has one, and only if it may leave a line.
+    var audited: AuditedCall? { get }
     /// Why its connection has no room for another long wait; nil when it has.
     var obstacleToWaiting: GRPCStatus? { get }
     func respond(_ bytes: [UInt8])
@@ -37,6 +41,8 @@ extension ServiceCall {
     package var callID: String { "" }
     package var copy: UInt32 { 0 }
     package var origin: Caller? { nil }
+    package var principal: [UInt8] { [] }
+    package var audited: AuditedCall? { nil }
     package var obstacleToWaiting: GRPCStatus? { nil }
     package var supportedFeatures: String { "" }
     package var clientName: String { "" }

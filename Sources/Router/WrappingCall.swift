@@ -20,6 +20,7 @@ extension WrappingCall {
     package var supportedFeatures: String { wrapped.supportedFeatures }
     package var clientName: String { wrapped.clientName }
     package var origin: Caller? { wrapped.origin }
+    package var principal: [UInt8] { wrapped.principal }
     package var obstacleToWaiting: GRPCStatus? { wrapped.obstacleToWaiting }
     package func respond(_ bytes: [UInt8]) { wrapped.respond(bytes) }
 }

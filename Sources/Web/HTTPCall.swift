@@ -13,8 +13,7 @@ final class HTTPCall: ServiceCall {
     var onCancel: (() -> Void)?
     private(set) var isCancelled = false
     let deadline: Nanoseconds?
-    /// Hears once how the call has ended.
-    var onEnd: ((GRPCCode) -> Void)?
+    var principal: [UInt8] = []
 
     private let exchange: HTTPExchange
     private let caller: Caller
@@ -44,6 +43,7 @@ final class HTTPCall: ServiceCall {
     }
 
     var origin: Caller? { caller }
+    var audited: AuditedCall? { exchange.audited }
     var trace: TraceContext? { TraceContext(caller.metadata) }
     var supportedFeatures: String { caller.metadata["supported-features"] ?? "" }
     var clientName: String { caller.metadata["client-name"] ?? "" }
@@ -51,10 +51,11 @@ final class HTTPCall: ServiceCall {
 
     func respond(_ bytes: [UInt8]) {
         guard !hasEnded else { return }
+        exchange.record?.didSucceed(answer: bytes)
         guard let answerType else { return fail(.internalError, "the answer of \(caller.path) has no descriptor") }
         do throws(JSONFailure) {
             let body = try transcoder.json(answerType, message: bytes)
-            end(.ok)
+            end()
             exchange.respond(HTTPResponse(status: 200, fields: HTTPResponse.jsonFields, body: body))
         } catch {
             fail(.internalError, "the call was carried out, but its answer cannot be written as JSON: \(error)")
@@ -65,7 +66,7 @@ final class HTTPCall: ServiceCall {
 
     func fail(_ status: GRPCStatus, details: StatusDetails?) {
         guard !hasEnded else { return }
-        end(status.code)
+        end()
         let details = details ?? (caller.path.hasPrefix("/temporal.") ? .usual(for: status) : nil)
         exchange.fail(status, details: details, transcoder)
     }
@@ -78,11 +79,10 @@ final class HTTPCall: ServiceCall {
         notify?()
     }
 
-    private func end(_ code: GRPCCode) {
+    private func end() {
         hasEnded = true
         timer?.cancel()
-        onEnd?(code)
-        (onCancel, onEnd, timer) = (nil, nil, nil)
+        (onCancel, timer) = (nil, nil)
     }
 }
 

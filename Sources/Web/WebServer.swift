@@ -9,27 +9,20 @@ import RaftoralTransport
 package final class WebServer {
     /// Parameters in the query of one URL.
     static let parameterCountMax = 64
-    /// What the log line of a change shows of its request.
-    private static let loggedFields = [
-        "namespace", "workflow_id", "workflow_execution.workflow_id", "execution.workflow_id", "activity_id",
-        "schedule_id", "job_id", "task_queue", "key",
-    ]
 
     private let node: NodeContext
     private let router: Router
-    private let logger: Logger
     private let browsers: BrowserGuard
 
     /// The node's server keeps it until it has drained.
-    package static func start(in cluster: Cluster, logger: Logger) {
+    package static func start(in cluster: Cluster) {
         guard cluster.node.configuration.servesHTTP else { return }
-        cluster.router.server.serveHTTP = WebServer(cluster.node, cluster.router, logger).serve
+        cluster.router.server.serveHTTP = WebServer(cluster.node, cluster.router).serve
     }
 
-    private init(_ node: NodeContext, _ router: Router, _ logger: Logger) {
+    private init(_ node: NodeContext, _ router: Router) {
         self.node = node
         self.router = router
-        self.logger = logger
         let configuration = node.configuration
         browsers = BrowserGuard(
             names: [configuration.address.host, node.address.host, configuration.hostName]
@@ -50,10 +43,13 @@ package final class WebServer {
                 .warning, "refusing a request that another website may have sent",
                 ["address": "\(exchange.remoteAddress)", "reason": "\(reason)"])
             router.server.countForeignRequest()
+            // The path is not known to be one of ours, and may hold a secret.
+            exchange.record = router.auditor?.begin(exchange.caller(of: "/"), isHTTP: true)
             guard file != nil, head["accept"]?.hasPrefix("text/html") == true else {
                 return fail(.permissionDenied, reason)
             }
-            return exchange.respond(HTTPResponse(status: 403, text: "Raftoral cannot show its web UI.\n\n\(reason)\n"))
+            let text = "Raftoral cannot show its web UI.\n\n\(reason)\n"
+            return exchange.respond(HTTPResponse(status: 403, text: text), as: .permissionDenied)
         }
         if let file {
             guard node.configuration.servesPage else { return fail(.notFound, "this node serves no page (--headless)") }
@@ -94,6 +90,7 @@ package final class WebServer {
     private func admit(_ exchange: HTTPExchange, to method: Method, _ match: APIRoutes.Match, _ target: RequestTarget) {
         let transcoder = transcoder(for: exchange.head, target)
         let caller = exchange.caller(of: method.path)
+        exchange.record = router.auditor?.begin(caller, isHTTP: true)
         if let refusal = router.server.admit(exchange, of: caller) { return exchange.fail(refusal, transcoder) }
         exchange.readBody { [self] body in
             let call = HTTPCall(exchange, of: caller, answer: match.method.answer, transcoder, node.clock)
@@ -104,36 +101,11 @@ package final class WebServer {
                 var request = match.hasBody ? try transcoder.message(type, json: body) : []
                 request = try transcoder.setting(target.parameters, in: request, type)
                 request = try transcoder.setting(match.bindings, in: request, type)
-                if method.isChange { logChange(call, by: caller, request, type) }
+                call.principal = router.identify?(caller) ?? []
                 router.receive(call, of: method, request: request)
             } catch {
                 call.fail(.invalidArgument, error.description)
             }
-        }
-    }
-
-    /// Not through the rate limit: each change is to be found, and only callers with a role for changes get here.
-    private func logChange(_ call: HTTPCall, by caller: Caller, _ request: [UInt8], _ type: MessageType) {
-        var details = node.describe(caller)
-        for path in Self.loggedFields {
-            guard let text = type.text(at: path, in: request), let name = path.split(separator: ".").last else {
-                continue
-            }
-            details[String(name)] = .string(text)
-        }
-        call.onEnd = { [logger, details] code in
-            logger.notice("change over HTTP", metadata: details.merging(["status": .string(code.name)]) { $1 })
-        }
-    }
-}
-
-extension Method {
-    fileprivate var isChange: Bool {
-        switch role {
-        case .operator_, .backup, .admin, .peerOrAdmin: true
-        // Such as the completion of an activity.
-        case .worker: path.contains("/Respond")
-        case .anyone, .reader, .readerOrWorker, .peer, .peerOrReader: false
         }
     }
 }

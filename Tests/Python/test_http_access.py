@@ -130,8 +130,8 @@ def test_each_change_is_logged_with_its_caller(guarded):
     for number in range(30):
         call(guarded, "POST", PUT, {"key": f"k{number}"}, **bearer("deploy"))
     assert send(guarded, "POST", f"{NAMESPACE}/workflows/a%0Ab/terminate", **bearer("root")).status == 404
-    logged(guarded, "change over HTTP", caller="root", namespace="default", workflow_id="a\nb", status="NOT_FOUND")
-    changes = lines(guarded, "change over HTTP", caller="deploy", status="OK")
+    logged(guarded, "change", caller="root", namespace="default", workflowId="a\nb", outcome="NOT_FOUND")
+    changes = lines(guarded, "change", caller="deploy", outcome="OK")
     assert [line.get("key") for line in changes] == [f"k{number}" for number in range(30)]
 
 
@@ -165,5 +165,5 @@ def test_tls_with_tokens_and_certificates(processes, tmp_path, flag, version):
     assert put() == f"401 {version}"
     assert put("--oauth2-bearer", "secret-of-deploy") == f"200 {version}"
     assert put("--cert", certs / "client.pem", "--key", certs / "client.key") == f"200 {version}"
-    logged(node, "change over HTTP", caller="ada")
+    logged(node, "change", caller="ada")
     logged(node, "the page and the HTTP API are served", url=f"https://{node.address}/")

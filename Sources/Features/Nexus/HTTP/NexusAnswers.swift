@@ -12,7 +12,25 @@ extension HTTPExchange {
             content.isInert ? !$0.name.hasPrefix("content-") : $0.name != "content-type"
         }
         let type: HTTPFields = content.type.isEmpty ? [] : [("content-type", content.type)]
-        respond(HTTPResponse(status: status, fields: usual + type + fields, body: content.body))
+        if status < 300 { record?.didSucceed(answer: []) }
+        respond(
+            HTTPResponse(status: status, fields: usual + type + fields, body: content.body), as: Self.code(of: status))
+    }
+
+    private static func code(of status: Int) -> GRPCCode {
+        switch status {
+        case ..<300: .ok
+        case 400: .invalidArgument
+        case 401: .unauthenticated
+        case 403: .permissionDenied
+        case 404: .notFound
+        case 408, 520: .deadlineExceeded
+        case 409, 424: .aborted
+        case 429: .resourceExhausted
+        case 501: .unimplemented
+        case 503: .unavailable
+        default: .internalError
+        }
     }
 
     func answer(_ outcome: NexusOutcome, isCancellation: Bool) {

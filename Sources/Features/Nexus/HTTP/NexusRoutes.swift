@@ -28,8 +28,10 @@ struct NexusRoutes {
             names.starts(with: pattern.split(separator: "/")) { $1 == "*" || $0 == $1 }
         }
         let action: () -> Void
+        var path = Self.methodPath
         if names == Self.completionPath || names.count == 4 && has("namespaces/*/nexus/callback") {
             action = { complete(exchange) }
+            path = "/nexus/callback"
         } else if has("nexus/endpoints/*/services/*/*") {
             action = { dispatch(exchange, target, names[4...]) { $0.endpoints[id: names[2]]?.spec } }
         } else if has("namespaces/*/task-queues/*/nexus-services/*/*") {
@@ -38,6 +40,7 @@ struct NexusRoutes {
         } else {
             return false
         }
+        exchange.record = router.auditor?.begin(exchange.caller(of: path), isHTTP: true)
         let texts = target.segments + target.parameters.map(\.value)
         if exchange.head.method != "POST" {
             exchange.fail("NOT_IMPLEMENTED", "this path takes POST")
@@ -74,20 +77,27 @@ struct NexusRoutes {
             return exchange.fail("BAD_REQUEST", "Nexus-Operation-State must be succeeded, failed or canceled")
         }
         find(for: exchange, { $0.endpoints.reference(in: token) }) { reference in
-            guard reference != nil else {
+            guard let reference else {
                 return exchange.fail(
                     "BAD_REQUEST",
                     "invalid callback token: send the Nexus-Callback-* headers of the start, without that prefix")
             }
+            exchange.audited?.target = target(of: reference)
             exchange.readBody { body in
                 do throws(JSONFailure) {
                     let outcome = try Self.outcome(kind, exchange.head, body)
+                    exchange.audited?.request = .other
                     propose(.init(token: token, outcome: outcome.bounded), for: exchange)
                 } catch {
                     exchange.fail("BAD_REQUEST", "the body cannot be read: \(error)")
                 }
             }
         }
+    }
+
+    private func target(of reference: OperationReference) -> [(key: String, value: String)] {
+        let namespace = workflows.engine.namespaces[number: reference.namespace]?.name ?? ""
+        return [("namespace", namespace), ("workflowId", reference.workflowID), ("requestId", reference.requestID)]
     }
 
     private static func outcome(_ kind: NexusOutcomeKind, _ head: HTTPRequestHead, _ body: [UInt8])
@@ -139,6 +149,10 @@ struct NexusRoutes {
             guard case .worker(let worker)? = spec.target?.variant else {
                 return exchange.fail("BAD_REQUEST", "the target of this endpoint is a URL: call that")
             }
+            exchange.audited?.target = [
+                ("namespace", worker.namespace), ("taskQueue", worker.taskQueue), ("endpoint", spec.name),
+                ("operation", names.joined(separator: "/")),
+            ]
             let refusal =
                 router.refusal(of: caller, needing: .operator_, in: worker.namespace) ?? exchange.obstacleToWaiting
                 ?? Validation.queue(worker.taskQueue).map { GRPCStatus(.invalidArgument, $0) }
@@ -211,6 +225,7 @@ struct NexusRoutes {
             targetNamespace: worker.namespace, taskQueue: worker.taskQueue, request: request.encoded(),
             timeoutMilliseconds: timeout - min(timeout / 10, 1_000))
         let isCancellation = NexusTask(request: request, timeoutMilliseconds: 0).isCancellation
+        exchange.audited?.request = .other
         exchange.onCancel = router.call(task, timeout: .milliseconds(UInt64(timeout))) { result in
             switch result {
             case .success(let answer):

@@ -35,6 +35,7 @@ extension ExecutionMachine {
             if case .start(let start) = command, !enter(start.namespace) {
                 throw .invalid("the namespace '\(start.namespace)' does not exist")
             }
+            if case .start(let start) = command, rules.recordsCallers { change.principal = start.principal }
             if let run = enter(Target(command)) {
                 change.allow(affordable(receivers(of: command, run), beside: run, lookUp))
             }
@@ -59,9 +60,11 @@ extension ExecutionMachine {
     }
 
     /// A command of Temporal's API, of the leader, or of a feature.
-    /// - Parameter offers: workers that wait for tasks.
+    /// - Parameters:
+    ///   - offers: workers that wait for tasks.
+    ///   - principal: the authenticated caller, as events have it.
     public func apply(
-        _ command: ExecutionCommand, _ context: ApplyContext, offers: [TaskOffer] = []
+        _ command: ExecutionCommand, _ context: ApplyContext, offers: [TaskOffer] = [], by principal: [UInt8] = []
     ) -> (result: ExecutionResult, effects: [ExecutionEffect]) {
         var context = context
         if admit(&context) != nil { return (.duplicate, []) }
@@ -71,6 +74,7 @@ extension ExecutionMachine {
             convertRuns(adoption, &change)
             return (.done, change.effects)
         }
+        if !principal.isEmpty, rules.recordsCallers { change.principal = principal }
         // Most entries have a few.
         change.effects.reserveCapacity(4)
         resetPieces.dropAbandoned(at: change.now)
@@ -141,6 +145,7 @@ extension ExecutionMachine {
         -> ExecutionResult
     {
         entryIndex = change.index
+        entryPrincipal = change.principal
         for component in components {
             if let result = try component.apply(command, at: change.now, in: self) { return result }
         }

@@ -13,6 +13,8 @@ struct Change {
     let rules: Rules
     let limits: WorkflowLimits
     let injectedBugs: EngineInjectedBugs
+    /// The authenticated caller, as the entry's events have it. Empty for what the cluster does by itself.
+    var principal: [UInt8] = []
     var zones = TimeZones()
     var endpoints: NexusEndpoints?
     /// Below level 7: what the proposer has found out about the id of a child.

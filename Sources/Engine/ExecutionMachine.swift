@@ -33,6 +33,8 @@ public final class ExecutionMachine {
     var scope: Namespace
     /// The index of the entry that a feature is applying.
     package internal(set) var entryIndex: LogIndex = 0
+    /// The caller of that entry.
+    package internal(set) var entryPrincipal: [UInt8] = []
     package let cache = RunCache()
     var remembered = RememberedRuns()
     /// The deadlines of the runs in the cache. An element is skipped if its run has another deadline by now.

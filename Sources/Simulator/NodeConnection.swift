@@ -9,6 +9,8 @@ final class NodeConnection {
     private let environment: Environment
     private var random: SeededRandom
     private var channel: GRPCChannel?
+    /// Simulated nodes take this name as that of an authenticated caller.
+    var caller: String?
 
     static let callTimeout = Nanoseconds.seconds(4)
 
@@ -39,7 +41,8 @@ final class NodeConnection {
         completion: @escaping (Result<Response, GRPCStatus>) -> Void
     ) -> ClientCall? {
         guard let channel = connected() else { return nil }
-        return channel.unary(path, request.encoded(), timeout: timeout) { [weak self] result in
+        let metadata = caller.map { Metadata(["authorization": $0]) } ?? Metadata()
+        return channel.unary(path, request.encoded(), metadata: metadata, timeout: timeout) { [weak self] result in
             if case .failure(let status) = result, status.isPassing, let self, self.channel === channel { close() }
             completion(
                 result.flatMap { bytes in

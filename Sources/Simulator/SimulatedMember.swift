@@ -2,6 +2,7 @@ import Logging
 import RaftoralBase
 @_spi(Injected) @_spi(Simulation) import RaftoralCluster
 @_spi(Simulation) import RaftoralNode
+import RaftoralRouter
 import RaftoralStorageTesting
 import RaftoralWeb
 
@@ -101,7 +102,10 @@ final class SimulatedMember {
         let wire: (Cluster) -> Void = { [self, store] in
             cluster = $0
             SignInCalls.start(in: $0)
-            WebServer.start(in: $0, logger: logger)
+            $0.router.identify = { caller in
+                caller.authorization.map { Principals.encode(type: "token", name: $0.text) } ?? []
+            }
+            WebServer.start(in: $0)
             if let store { simulation.archive?.startArchiver(in: $0, store: store, on: host) }
         }
         do throws(NodeError) {

@@ -137,9 +137,10 @@ package final class EngineMachine: StateMachine {
             probe?.didApply(command, result)
             collect(more)
             if case .settings = command { hasUrgentChange = true }
-        case .execution(let command, let offers, let namespace):
+        case .execution(let command, let offers, let namespace, let principal):
             context.namespace = namespace
-            let (result, more) = engine.apply(probe?.distort(command) ?? command, context, offers: offers)
+            let (result, more) = engine.apply(
+                probe?.distort(command) ?? command, context, offers: offers, by: principal)
             probe?.didApplyExecution(command, result)
             proposed?.executionResult = result
             collect(more)
@@ -154,7 +155,7 @@ package final class EngineMachine: StateMachine {
         // At a level that this program knows, running nodes skip the same unreadable entries.
         guard !applyToFence(payload, entry), let content = ProposedCommand.Content(payload)
         else { return }
-        if case .execution(.raiseLevel(let raise), _, _) = content {
+        if case .execution(.raiseLevel(let raise), _, _, _) = content {
             try Self.check(level: raise.level, at: entry.index)
         }
         while let database {
@@ -202,7 +203,7 @@ package final class EngineMachine: StateMachine {
         else { return }
         switch content {
         // A reset reads whole histories, which need not be read twice. A run that executes is in memory.
-        case .execution(.reset, _, _), .own(.checkpoint): return
+        case .execution(.reset, _, _, _), .own(.checkpoint): return
         default: collectNeeds(of: content, at: 0, &anticipated)
         }
     }
@@ -210,7 +211,7 @@ package final class EngineMachine: StateMachine {
     private func collectNeeds(of content: ProposedCommand.Content, at milliseconds: Int64, _ needs: inout Needs) {
         switch content {
         case .own(let command): engine.collectNeeds(of: command, at: milliseconds, &needs)
-        case .execution(let command, _, let namespace):
+        case .execution(let command, _, let namespace, _):
             engine.collectNeeds(of: command, in: namespace, at: milliseconds, &needs)
         }
     }

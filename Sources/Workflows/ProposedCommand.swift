@@ -11,7 +11,7 @@ final class ProposedCommand {
     enum Content: Equatable {
         /// Of Raftoral's own API, or of a Swift workflow.
         case own(Command)
-        case execution(ExecutionCommand, offers: [TaskOffer], namespace: String)
+        case execution(ExecutionCommand, offers: [TaskOffer], namespace: String, principal: [UInt8] = [])
     }
 
     /// Saves this node's machine from decoding the entry, which is a tenth of all work. Nil when a text may have a NUL, which the
@@ -32,7 +32,8 @@ extension ProposedCommand.Content {
         }
         guard let inner = try? ExecutionCommand(stored: input.command) else { return nil }
         self = .execution(
-            inner, offers: input.offers.compactMap { try? TaskOffer(decoding: $0) }, namespace: input.namespace)
+            inner, offers: input.offers.compactMap { try? TaskOffer(decoding: $0) }, namespace: input.namespace,
+            principal: input.principal)
     }
 }
 
@@ -47,15 +48,17 @@ extension Group {
     }
 
     /// Precondition: no text of the command has a NUL.
+    /// - Parameter principal: below protocol level 8 `apply` ignores it, as the nodes of earlier releases do.
     package func propose(
-        _ command: ExecutionCommand, offers: [TaskOffer] = [], in namespace: String = "",
+        _ command: ExecutionCommand, offers: [TaskOffer] = [], in namespace: String = "", by principal: [UInt8] = [],
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
         let namespace = namespace == defaultNamespace ? "" : namespace
-        let proposal = ProposedCommand(.execution(command, offers: offers, namespace: namespace))
+        let proposal = ProposedCommand(.execution(command, offers: offers, namespace: namespace, principal: principal))
         // `Command.execution`, in one pass over the payloads.
         let payload = FieldWriter.encode { writer in
             writer.field(CommandField.execution) { input in
+                if !principal.isEmpty { input.bytes(ExecutionInputField.principal, principal) }
                 if !namespace.isEmpty { input.text(ExecutionInputField.namespace, namespace) }
                 for offer in offers.reversed() { input.field(ExecutionInputField.offers) { offer.write(to: &$0) } }
                 input.field(ExecutionInputField.command) { command.write(to: &$0) }

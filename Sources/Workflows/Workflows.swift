@@ -110,7 +110,7 @@ package final class Workflows: GroupService {
         _ command: ExecutionCommand, in namespace: String, for call: any ServiceCall,
         response: ((ExecutionResult) -> (any WireMessage)?)? = nil
     ) {
-        dispatcher.propose(command, in: namespace) { result in
+        dispatcher.propose(command, in: namespace, by: call.principal) { result in
             if let response { return call.respond(to: result, with: response) }
             if call.succeeded(result) != nil { call.respond([]) }
         }

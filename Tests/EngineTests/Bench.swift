@@ -11,6 +11,8 @@ import XCTest
 final class Bench {
     let machine = ExecutionMachine(group: .firstWorkflows)
     var now: Int64 = 1_000_000
+    /// The caller of the next commands.
+    var principal: [UInt8] = []
     private var index: LogIndex = 0
     private(set) var effects: [ExecutionEffect] = []
 
@@ -23,7 +25,7 @@ final class Bench {
     func apply(_ command: ExecutionCommand, offers: [TaskOffer] = []) -> ExecutionResult {
         index = LogIndex(rawValue: index.rawValue + 1)
         let context = ApplyContext(group: .firstWorkflows, index: index, timeMilliseconds: now)
-        let (result, effects) = machine.apply(command, context, offers: offers)
+        let (result, effects) = machine.apply(command, context, offers: offers, by: principal)
         self.effects = effects
         // The comparison reads the whole run, which the tests of limits make very large.
         if index <= 100 { XCTAssertNil(machine.runInconsistency()) }

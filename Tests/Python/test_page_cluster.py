@@ -93,7 +93,7 @@ def test_tokens_and_roles_apply(browser, processes, tmp_path):
         tab.open("run", id="guarded")
         tab.begin("Terminate", reason="allowed")
         tab.confirm()
-        tab.shows("Terminated")
+        tab.shows("Terminated", "by deploy")
         assert tab.page.evaluate("document.cookie.length") == 0
 
         other = tab.page.context.new_page()

@@ -69,7 +69,7 @@ final class CacheTests: XCTestCase {
                 group.clock.pass(pause)
                 switch command {
                 case .own(let own): group.propose(own) { _ in }
-                case .execution(let inner, let offers, let namespace):
+                case .execution(let inner, let offers, let namespace, _):
                     group.propose(inner, offers: offers, in: namespace) { _ in }
                 }
             }

@@ -90,6 +90,7 @@ interface Step {
   queue?: string;
   worker?: string;
   caller?: string;
+  principal?: HistoryEvent["principal"];
   execution?: Execution;
 }
 
@@ -120,6 +121,7 @@ interface Failure extends Strings<"message" | "stackTrace"> {
 interface HistoryEvent extends Strings<"eventId" | "eventTime" | "eventType"> {
   userMetadata?: { summary?: Payload };
   links?: { workflowEvent?: Execution }[];
+  principal?: Strings<"type" | "name">;
 }
 
 /** Of all kinds of events. */

@@ -15,6 +15,8 @@ package struct Deliveries {
     func deliver(_ change: inout Change) {
         var left = Self.deliveryCountMax
         while left > 0, let index = change.senders.popFirst() {
+            // The cluster delivers a message, in whichever entry, and perhaps to a namespace that must not learn the caller.
+            change.principal = []
             guard let sender = engine.cache[index], let message = sender.state.outbox.first else { continue }
             // The caller of a Nexus operation may be in another namespace. Its own entry delivers its messages.
             if sender.namespace !== engine.scope { continue }

@@ -33,7 +33,7 @@ struct Resets {
         try engine.requireCapacity(replacing: newest?.isRunning == true ? 1 : 0, change)
         let children = findChildren(of: base, for: reset, in: engine.scope, engine.lookUp)
         if let lost = children.lost { throw .resultUnknown(ofChild: lost) }
-        try requireRoom(for: chain, request)
+        try requireRoom(for: chain, request, by: change.principal)
         var restored = base.reset.restored(before: finishID, reset, change)
         try base.slot.give(to: &restored, replacing: newest, engine.rules)
         let optionEvents = try restored.takeOptions(of: base.state, request, in: engine.scope)
@@ -155,7 +155,9 @@ struct Resets {
     }
 
     /// A new run with too long a history would be terminated at once, after the reset has terminated the running one.
-    private func requireRoom(for chain: [Execution], _ request: Temporal.ResetWorkflowExecutionRequest)
+    private func requireRoom(
+        for chain: [Execution], _ request: Temporal.ResetWorkflowExecutionRequest, by principal: [UInt8]
+    )
         throws(ExecutionRejection)
     {
         let finishID = min(request.workflowTaskFinishEventID, chain[0].history.nextEventID)
@@ -177,6 +179,8 @@ struct Resets {
                 else { continue }
                 count += 1
                 byteCount += run.history.slice(from: id, through: id).count
+                // The repeated event names the caller of the reset, in a field with a header of up to 5 bytes.
+                if !principal.isEmpty { byteCount += principal.count + 5 }
             }
             count += Int64(run.state.bufferedEvents.count)
             byteCount += run.bufferedByteCount

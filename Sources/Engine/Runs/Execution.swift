@@ -82,7 +82,9 @@ public final class Execution {
     func append(
         _ attributes: EventAttributes, _ change: borrowing Change, userMetadata: [UInt8] = [], links: [[UInt8]] = []
     ) -> Int64 {
-        add(noted(attributes, change), at: change.now, index: taskID(change), userMetadata: userMetadata, links: links)
+        add(
+            noted(attributes, change), at: change.now, index: taskID(change), userMetadata: userMetadata, links: links,
+            by: change.principal)
     }
 
     /// Takes note of an event that enters the history now, and completes it.
@@ -126,7 +128,7 @@ public final class Execution {
         state.bufferedEvents.append(
             Temporal.HistoryEvent(
                 eventTime: time ?? Temporal.Timestamp(milliseconds: change.now), eventType: attributes.eventType,
-                links: links,
+                links: links, principal: change.principal,
                 attributes: attributes))
         bufferedByteCount += attributes.payloadByteCount
     }
@@ -147,13 +149,14 @@ public final class Execution {
         buffered event: Temporal.HistoryEvent, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change
     ) {
         guard let attributes = event.attributes else { return }
-        appendLinked(attributes, &startedIDs, change, time: event.eventTime, links: event.links)
+        appendLinked(attributes, &startedIDs, change, time: event.eventTime, links: event.links, by: event.principal)
     }
 
     /// The end of an activity or a child names the event of its start, whose id is known only now.
+    /// - Parameter principal: of a buffered event, which an earlier entry has caused.
     func appendLinked(
         _ attributes: EventAttributes, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change,
-        time: Temporal.Timestamp? = nil, links: [[UInt8]] = []
+        time: Temporal.Timestamp? = nil, links: [[UInt8]] = [], by principal: [UInt8]? = nil
     ) {
         var attributes = noted(attributes, change)
         if let activity = attributes.endedActivity, let started = startedIDs[activity] {
@@ -162,7 +165,9 @@ public final class Execution {
         if let child = attributes.endedChild.flatMap(children.remove) {
             attributes.setStartedEventID(child.startedEventID)
         }
-        let eventID = add(attributes, at: time?.milliseconds ?? change.now, index: taskID(change), links: links)
+        let eventID = add(
+            attributes, at: time?.milliseconds ?? change.now, index: taskID(change), links: links,
+            by: principal ?? change.principal)
         switch attributes {
         case .workflowExecutionOptionsUpdatedEventAttributes(let options):
             state.didAttach(options.attachedRequestID, eventID: eventID)
@@ -180,11 +185,11 @@ public final class Execution {
     /// - Parameter index: of the log entry that brings the event.
     func add(
         _ attributes: EventAttributes, at milliseconds: Int64, index: LogIndex, userMetadata: [UInt8] = [],
-        links: [[UInt8]] = []
+        links: [[UInt8]] = [], by principal: [UInt8] = []
     ) -> Int64 {
         var event = Temporal.HistoryEvent(
             eventID: history.nextEventID, eventTime: .init(milliseconds: milliseconds), eventType: attributes.eventType,
-            userMetadata: userMetadata, links: links, attributes: attributes)
+            userMetadata: userMetadata, links: links, principal: principal, attributes: attributes)
         // SDKs that do not know the event pass over it.
         switch event.eventType {
         case .nexusOperationCancelRequestCompleted, .nexusOperationCancelRequestFailed: event.workerMayIgnore = true

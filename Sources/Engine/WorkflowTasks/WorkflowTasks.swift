@@ -99,10 +99,14 @@ package struct WorkflowTaskPart: RunPart {
     }
 
     /// Puts the events of a task that ends into the history, as far as they are not there yet.
-    func storeEvents(of task: PendingWorkflowTask, _ change: borrowing Change) -> (scheduled: Int64, started: Int64) {
+    /// - Parameter worker: the caller that completes the task.
+    func storeEvents(of task: PendingWorkflowTask, by worker: [UInt8] = [], _ change: borrowing Change) -> (
+        scheduled: Int64, started: Int64
+    ) {
         var scheduledID = task.scheduledEventID
         for var event in unstoredEvents(of: task) {
             event.taskID = Int64(run.taskID(change).rawValue)
+            if !worker.isEmpty { event.principal = worker }
             run.history.append(event)
             if case .workflowTaskScheduledEventAttributes = event.attributes { scheduledID = event.eventID }
         }
@@ -233,7 +237,7 @@ package struct WorkflowTaskPart: RunPart {
         if change.rules.carriesQueries { report(request.queryResults, of: task, &change) }
         let delivered = run.updates.delivered(with: task).map(\.updateID)
         if mayDiscard(task, request, change.rules) { return discard(request, delivered, &change) }
-        let ids = storeEvents(of: task, change)
+        let ids = storeEvents(of: task, by: change.principal, change)
         var completed = Temporal.WorkflowTaskCompletedEventAttributes(
             scheduledEventID: ids.scheduled, startedEventID: ids.started, identity: request.identity,
             binaryChecksum: request.binaryChecksum, workerVersion: request.build,

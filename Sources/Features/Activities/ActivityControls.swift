@@ -113,7 +113,9 @@ struct ActivityControls: NamespaceService {
             let ids = run.activities.open.map(\.attributes).filter(isMeant).map(\.activityID)
             guard let last = ids.last else { return call.fail(.notFound, "the workflow has no such open activity") }
             // The log keeps their order: when the last one is done, all are.
-            for id in ids.dropLast() { dispatcher.propose(command(run.execution, id), in: namespace) { _ in } }
+            for id in ids.dropLast() {
+                dispatcher.propose(command(run.execution, id), in: namespace, by: call.principal) { _ in }
+            }
             execute(command(run.execution, last), for: call, response: response)
         }
     }

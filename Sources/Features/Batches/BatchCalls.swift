@@ -46,7 +46,7 @@ struct BatchCalls {
     }
 
     private func propose(_ start: ExecutionCommand.StartBatch, in namespace: String, for call: any ServiceCall) {
-        workflows.group.propose(.startBatch(start), in: namespace) { result in
+        workflows.group.propose(.startBatch(start), in: namespace, by: call.principal) { result in
             if case .success(.refused(.precondition(let reason))) = result { return call.fail(.alreadyExists, reason) }
             call.respond(to: result) { _ in Temporal.StartBatchOperationResponse() }
         }

@@ -21,7 +21,7 @@ final class BatchRunners: GroupService {
         }
         for job in jobs {
             guard let namespace = workflows.engine.namespaces[number: job.namespace] else { continue }
-            let runner = runners[job.number] ?? BatchRunner(workflows, in: namespace.name)
+            let runner = runners[job.number] ?? BatchRunner(workflows, in: namespace.name, by: job.principal)
             runners[job.number] = runner
             runner.advance(job)
         }
@@ -49,6 +49,8 @@ private final class BatchRunner {
 
     private let workflows: Workflows
     private let namespace: String
+    /// Who has started the job. Its steps act in that name.
+    private let principal: [UInt8]
     private var steps: ArraySlice<Step> = []
     /// Where the next page begins. Nil: at the progress of the job.
     private var next: BatchJob?
@@ -68,7 +70,9 @@ private final class BatchRunner {
     private var attempts: (doneCount: Int64, count: Int) = (0, 0)
     private var allowed: (count: Double, at: Nanoseconds)
 
-    init(_ workflows: Workflows, in namespace: String) {
+    init(_ workflows: Workflows, in namespace: String, by principal: [UInt8]) {
+        self.principal = principal
+
         (self.workflows, self.namespace, allowed) = (workflows, namespace, (1, workflows.node.clock.now))
     }
 
@@ -121,7 +125,7 @@ private final class BatchRunner {
         var step = asked
         step.mayWait = attempts.doneCount != step.doneCount || attempts.count < Self.attemptCountMax
         proposalCount += 1
-        workflows.group.propose(.batchStep(step), in: namespace) { [self, round] result in
+        workflows.group.propose(.batchStep(step), in: namespace, by: principal) { [self, round] result in
             proposalCount -= 1
             guard round == self.round, (try? result.get()) != .done else { return }
             guard case .success(.refused(let rejection)) = result else { return restart() }

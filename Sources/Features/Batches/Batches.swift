@@ -98,7 +98,8 @@ package final class Batches: Feature, JobKeeper {
             BatchJob(
                 number: engine.entryIndex, namespace: namespace, request: start.request, fingerprint: start.fingerprint,
                 state: .running, startedMilliseconds: milliseconds, totalCount: start.totalCount,
-                position: start.position, selection: engine.rules.jobsFollowWorkflows ? start.selection : nil))
+                position: start.position, selection: engine.rules.jobsFollowWorkflows ? start.selection : nil,
+                principal: engine.entryPrincipal))
         changed.insert(engine.entryIndex)
     }
 

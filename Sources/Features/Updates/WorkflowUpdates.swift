@@ -57,7 +57,7 @@ struct UpdateCalls: NamespaceService {
         _ call: any ServiceCall, _ request: Temporal.UpdateWorkflowExecutionRequest, by end: Nanoseconds?,
         _ response: @escaping StageAnswer
     ) {
-        dispatcher.propose(.update(request: request), in: namespace) { result in
+        dispatcher.propose(.update(request: request), in: namespace, by: call.principal) { result in
             guard let result = call.succeeded(result), case .updating(let run) = result else { return }
             awaitUpdate(request.updateID, of: run, until: request.wantedStage, by: end, call, response) {
                 update(call, request, by: end, response)

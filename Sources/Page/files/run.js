@@ -59,7 +59,7 @@ function eventList({ events }, folds) {
   const decoded = (_, value) => (typeof value?.metadata?.encoding === "string" ? payloadText(value) : value);
   return h("ol.steps.events", folds.edges("events", events, (event) => [folds.row(`event ${event.eventId}`,
     [muted(event.eventId), h("span.name", capital(words(event.eventType, "TYPE"))), muted(event.eventTime)],
-    () => code(JSON.stringify(attributesOf(event), decoded, 2)))]));
+    () => code(JSON.stringify({ ...attributesOf(event), principal: event.principal }, decoded, 2)))]));
 }
 
 /** @param {Execution} run @param {PendingActivity | undefined} activity */

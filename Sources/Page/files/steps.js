@@ -145,6 +145,8 @@ export class History {
       /** @type {Step} */
       const step = { id, kind: "", tone: "note", start: this.time, ...begun, name, taskEventId: Number(a.workflowTaskCompletedEventId) };
       if (typeof summary === "string" && summary !== name) step.note = summary;
+      // The other steps, and accepted updates, have the name of a worker.
+      if (/^(start|signal|request)$/.test(step.kind) || type.endsWith("_TERMINATED")) step.principal = event.principal;
       // "item-1" and "item-2" repeat one step.
       step.pattern = `${step.kind} ${name.replace(/\d+/g, "#")}`;
       this.steps.push(step);

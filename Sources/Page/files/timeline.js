@@ -111,8 +111,9 @@ function preview(step) {
   if (failed) return h("span", { class: step.tone }, clip(failureText(causes(failed).at(-1)), 200));
   if (step.length && !step.end) return ["fires ", when(step.start + step.length)];
   const [input, result] = [step.input, step.result].map((list) => clip(listText(list), 120));
-  if (step.note && (step.tone !== "done" || !result)) return clip(step.note, 200);
-  return h("code", input, result && result !== "null" && [input && " ", "→ ", h("span.result", result)]);
+  const by = step.principal?.name && muted(`by ${clip(step.principal.name, 40)}${step.note || input ? " · " : ""}`);
+  if (step.note && (step.tone !== "done" || !result)) return [by, clip(step.note, 200)];
+  return [by, h("code", input, result && result !== "null" && [input && " ", "→ ", h("span.result", result)])];
 }
 
 /** @param {Step} step @param {(time: number) => number} place @param {number} time now */
@@ -141,6 +142,7 @@ function stepFacts(step) {
     "Task queue": step.queue && [step.queue, began !== undefined && attempt === 1 && muted(`, waited ${duration(began - step.start)}`)],
     Worker: step.worker,
     From: step.caller,
+    "Authenticated as": step.principal && [step.principal.name, muted(` (${step.principal.type})`)],
     Time: [new Date(step.start).toISOString(), muted(`, event ${step.id}`)],
   });
 }

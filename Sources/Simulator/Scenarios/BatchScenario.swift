@@ -1,8 +1,11 @@
 import RaftoralBase
+import RaftoralEngine
+@_spi(Simulation) import RaftoralNode
 import RaftoralOperatorMessages
+import RaftoralRouter
 import RaftoralTemporalMessages
 
-/// A slow batch job signals some runs, by a filter or by a list. Each of them gets the signal once.
+/// A slow batch job signals some runs, by a filter or by a list. Each of them gets the signal once, in the name of the job's caller.
 /// Or it terminates or deletes workflows that time out and are retried meanwhile. None of them continues.
 final class BatchScenario: Scenario {
     private typealias Path = ScenarioClient.Path
@@ -10,6 +13,8 @@ final class BatchScenario: Scenario {
     let client: ScenarioClient
     private let ids: [String]
     private var isRetried = false
+    /// False: the scenario may have begun below protocol level 8.
+    private var recordsCallers = false
 
     private var query: String { "WorkflowId STARTS_WITH '\(client.name)-' AND ExecutionStatus = 'Running'" }
 
@@ -18,6 +23,9 @@ final class BatchScenario: Scenario {
     init(_ client: ScenarioClient) { (self.client, ids) = (client, (0..<5).map { "\(client.name)-\($0)" }) }
 
     func begin() {
+        recordsCallers = client.simulation.members.contains {
+            $0.node?.observedExecutions(of: .firstWorkflows)?.rules.level ?? 0 >= Version.correctionsLevel
+        }
         var request = Temporal.StartBatchOperationRequest(
             namespace: "default", jobID: client.name, reason: "scenario", maxOperationsPerSecond: 3,
             operation: .signalOperation(.init(signal: "batch")))
@@ -36,7 +44,9 @@ final class BatchScenario: Scenario {
                 starts[place].retryPolicy = .init(initialInterval: .init(milliseconds: 100))
             }
         }
+        client.connection.caller = "shop"
         client.start(starts[...]) { [unowned self] in
+            client.connection.caller = "operator"
             client.expect("a batch job ends", "the end of the job", calmSeconds: 10)
             client.call(Path.startBatchOperation, request, Temporal.StartBatchOperationResponse.self) {
                 [unowned self] _ in
@@ -79,7 +89,24 @@ final class BatchScenario: Scenario {
             // Its start, and its workflow task, which no worker takes.
             let count = ((try? result.get())?.workflowExecutionInfo?.historyLength ?? 0) - 2
             if count != 1 { client.fail(Self.rule, "\(id) has \(count) signals") }
-            check(rest.dropFirst())
+            checkCallers(of: id) { [unowned self] in check(rest.dropFirst()) }
+        }
+    }
+
+    private func checkCallers(of id: String, completion: @escaping () -> Void) {
+        let request = Temporal.GetWorkflowExecutionHistoryRequest(
+            namespace: "default", execution: .init(workflowID: id))
+        client.call(Path.getWorkflowExecutionHistory, request, Temporal.GetWorkflowExecutionHistoryResponse.self) {
+            [unowned self] result in
+            let history = RaftoralEngine.EventLog((try? result.get())?.history ?? [])
+            for (eventID, name) in zip(Int64(1)..., ["shop", "shop", "operator"]) {
+                let principal = history?.event(eventID)?.principal
+                if principal == Principals.encode(type: "token", name: name) || principal == [] && !recordsCallers {
+                    continue
+                }
+                client.fail("an event names its caller", "event \(eventID) of \(id) is not by \(name)")
+            }
+            completion()
         }
     }
 }

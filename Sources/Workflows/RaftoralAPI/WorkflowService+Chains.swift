@@ -50,7 +50,7 @@ extension WorkflowService {
         _ command: ExecutionCommand, to run: Execution, _ call: any ServiceCall, again: @escaping (Execution) -> Void,
         applied: @escaping () -> Void
     ) {
-        dispatcher.propose(command, in: namespace) { result in
+        dispatcher.propose(command, in: namespace, by: call.principal) { result in
             guard run.isSwiftWorkflow, case .success(.refused(.notFound(let reason))) = result else {
                 if call.succeeded(result) != nil { applied() }
                 return

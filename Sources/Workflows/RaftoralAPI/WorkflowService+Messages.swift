@@ -56,7 +56,7 @@ extension WorkflowService {
             }
             let command = Temporal.TerminateWorkflowExecutionRequest(
                 workflowExecution: run.execution, reason: reason, identity: "raftoral")
-            dispatcher.propose(.terminate(request: command), in: namespace) { result in
+            dispatcher.propose(.terminate(request: command), in: namespace, by: call.principal) { result in
                 if case .failure(let failure) = result { return call.fail(failure) }
                 // The run may have ended otherwise meanwhile, or have continued as new.
                 runs.find(.index(run.id.index), in: namespace, for: call) { ended in

@@ -76,7 +76,7 @@ package struct WorkflowService: NamespaceService {
             version: version, input: request.input ?? Payload(data: []), owner: node.id,
             ownerIncarnation: node.incarnation,
             requestID: request.requestID, trace: call.trace, namespace: namespace == defaultNamespace ? "" : namespace,
-            options: request.options, seed: node.random.next())
+            options: request.options, seed: node.random.next(), principal: call.principal)
         workflows.group.propose(.start(start)) { (outcome: Result<CommandResult, CommandError>) in
             switch outcome {
             case .success(.started(let run, let workflowID)):

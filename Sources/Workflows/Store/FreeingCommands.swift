@@ -8,12 +8,12 @@ extension EngineMachine {
         guard payload.count <= Self.freeingCommandByteCountMax else { return false }
         switch ProposedCommand.Content(payload) {
         case .own(.variableDelete)?, .own(.settings)?: return true
-        case .execution(.batchStep(let step), _, _)?:
+        case .execution(.batchStep(let step), _, _, _)?:
             return step.commands.allSatisfy { (try? ExecutionCommand(stored: $0))?.freesSpace == true }
         // A run that has ended keeps its rows until its messages, callbacks and attempts are over.
-        case .execution(.advance(let advance), _, _)? where engine.run(advance.run)?.isRunning == false: return true
-        case .execution(.endNexusAttempt(let end), _, _)?: return engine.run(end.run)?.isRunning == false
-        case .execution(let command, _, _)?: return command.freesSpace
+        case .execution(.advance(let advance), _, _, _)? where engine.run(advance.run)?.isRunning == false: return true
+        case .execution(.endNexusAttempt(let end), _, _, _)?: return engine.run(end.run)?.isRunning == false
+        case .execution(let command, _, _, _)?: return command.freesSpace
         default: return false
         }
     }

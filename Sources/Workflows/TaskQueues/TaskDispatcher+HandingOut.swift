@@ -94,13 +94,15 @@ extension TaskDispatcher {
 
     /// Proposes the command with the workers that wait for the tasks which it may bring.
     package func propose(
-        _ command: ExecutionCommand, in namespace: String = "",
+        _ command: ExecutionCommand, in namespace: String = "", by principal: [UInt8] = [],
         completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
         let command = entries.isEmpty ? command : withoutOvertaking(command, in: namespace)
         let offers = takeOffers(for: command, in: namespace)
-        guard !offers.isEmpty else { return group.propose(command, in: namespace, completion: completion) }
-        group.propose(command, offers: offers, in: namespace) { [self] result in
+        guard !offers.isEmpty else {
+            return group.propose(command, in: namespace, by: principal, completion: completion)
+        }
+        group.propose(command, offers: offers, in: namespace, by: principal) { [self] result in
             settle(offers, isKnown: (try? result.get()) != nil)
             completion(result)
         }

@@ -98,7 +98,7 @@ package struct TemporalService: NamespaceService {
         _ start: ExecutionCommand.Start, orAgainFor call: any ServiceCall,
         _ completion: @escaping (Result<ExecutionResult, CommandError>) -> Void
     ) {
-        dispatcher.propose(.start(start), in: namespace) { result in
+        dispatcher.propose(.start(start), in: namespace, by: call.principal) { result in
             // Runs were forgotten in the meantime, this one's predecessor perhaps among them.
             if case .success(.refused(.outdated)) = result, !call.isCancelled {
                 return propose(start, for: call, completion: completion)

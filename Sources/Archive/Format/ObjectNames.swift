@@ -14,6 +14,7 @@ package struct ObjectNames: Sendable {
     package func log(_ first: LogIndex) -> String { logFolder + Self.digits(first.rawValue) }
     package func floor(_ first: LogIndex) -> String { floorFolder + Self.digits(first.rawValue) }
     package func part(_ number: UInt64, of image: ImageName) -> String { "\(imageFolder)\(image)/\(number)" }
+    package func claim(of image: ImageName) -> String { "\(imageFolder)\(image)/claim" }
     package func manifest(of image: ImageName) -> String { "\(imageFolder)\(image)/manifest" }
 
     /// The number in the name of a log object or a floor. Nil for any other name.
@@ -21,7 +22,7 @@ package struct ObjectNames: Sendable {
         name.hasPrefix(folder) ? number(name.dropFirst(folder.count)).flatMap { $0 > 0 ? LogIndex($0) : nil } : nil
     }
 
-    /// The image that a part or a manifest belongs to. Nil for any other name.
+    /// The image that a part, a claim or a manifest belongs to. Nil for any other name.
     package func image(in name: String) -> ImageName? {
         let numbers = name.dropFirst(imageFolder.count).prefix { $0 != "/" }.split(separator: "-").compactMap(
             Self.number)

@@ -23,6 +23,8 @@ final class ImageWriter {
     private static let imageUploadPatience = Nanoseconds.seconds(120)
     /// The shortest pause after the node's disk has failed to make or keep an image for the archive.
     private static let imageRetryPause = Nanoseconds.seconds(10)
+    /// While the archive has so many unfinished images that a leader cannot delete, it begins only one image a day.
+    private static let abandonedImageCountMax = 3
 
     var onUploaded: () -> Void = {}
     /// The manifest of the newest image in the archive.
@@ -36,7 +38,10 @@ final class ImageWriter {
     private var upload: Upload?
     private var located: ChainedImage?
     private var checked: (term: Term, at: Nanoseconds)?
-    private var diskFailure: (error: ArchiveError, retryAt: Nanoseconds)?
+    private var pause: (error: ArchiveError, retryAt: Nanoseconds)?
+    private var begunAt: Nanoseconds?
+    /// The last image that this node has begun, until it sends the claim.
+    private var unclaimed: ImageName?
 
     init(_ chain: ArchiveChain, _ source: ArchiveSource, _ group: any Group, _ configuration: ArchiveConfiguration) {
         (self.chain, self.source, self.group, self.configuration) = (chain, source, group, configuration)
@@ -54,15 +59,18 @@ final class ImageWriter {
     ///   - lacking: the chain can continue only after an image that has this entry.
     ///   - mayBegin: false while the store is down, because a new copy of the state would be in vain.
     func uploadIfDue(after end: ObjectHeader?, lacking: LogIndex?, mayBegin: Bool) async throws(ArchiveError) {
-        if let diskFailure, node.clock.now < diskFailure.retryAt { throw diskFailure.error }
+        if let pause, node.clock.now < pause.retryAt { throw pause.error }
         let beginning = node.clock.now
         do {
-            if upload == nil, mayBegin, try await isDue(end, lacking) { try await begin(after: end) }
+            if upload == nil, mayBegin, try await isDue(end, lacking) {
+                try await deleteAbandonedImages()
+                if group.isLeader, node.phase == .running { try await begin(after: end) }
+            }
             if let upload { try await finish(upload) }
         } catch {
             if case .storage = error {
                 let now = node.clock.now
-                diskFailure = (error, now + max(Self.imageRetryPause, now - beginning))
+                pause = (error, now + max(Self.imageRetryPause, now - beginning))
                 abandon()
             }
             if let upload, node.clock.now > upload.progressAt + Self.imageUploadPatience { abandon() }
@@ -106,6 +114,19 @@ final class ImageWriter {
         }
     }
 
+    /// Each upload begins with this, so the parts of failed ones do not add up.
+    private func deleteAbandonedImages() async throws(ArchiveError) {
+        let swept = try await AbandonedImages(chain).sweep(through: group.appliedIndex, unclaimed: unclaimed)
+        guard swept.leftCount >= Self.abandonedImageCountMax, let begunAt,
+            node.clock.now < begunAt + .milliseconds(configuration.pace.imageMilliseconds)
+        else { return }
+        let error = ArchiveError.refused(
+            "\(swept.leftCount) uploads have failed, and this node cannot delete their parts, so it tries only once a day. "
+                + "Fix the cause, which its log names. Then run 'raftoral archive prune', or restart the node")
+        pause = (error, node.clock.now + Self.imageRetryPause)
+        throw error
+    }
+
     private func begin(after end: ObjectHeader?) async throws(ArchiveError) {
         let id = UInt64.random(in: 1..<ObjectHeader.numberEnd, using: &node.random)
         source.imageIndex = group.appliedIndex
@@ -120,6 +141,7 @@ final class ImageWriter {
         (manifest.members, manifest.protocolLevel) = (source.members, group.protocolLevel)
         (manifest.imageByteCount, manifest.imageChecksum) = (file.byteCount, file.checksum)
         upload = Upload(file, name, manifest, now: node.clock.now)
+        (unclaimed, begunAt) = (name, node.clock.now)
         if chain.bugs.contains(.writesGapFirst), end != nil { didComplete(manifest) }
     }
 
@@ -145,6 +167,8 @@ final class ImageWriter {
             throw .storage(
                 .damaged(file: "the copy of the state store", offset: 0, reason: "it changed during its upload"))
         }
+        unclaimed = nil
+        guard try await AbandonedImages(chain).claimAsComplete(upload.name) else { return abandon() }
         _ = try await chain.create(chain.names.manifest(of: upload.name), upload.manifest) { [] }
         self.upload.take()?.file.remove()
         node.log(.info, "the archive has a new image", ["index": "\(upload.name.index)", "bytes": "\(upload.offset)"])

@@ -11,7 +11,7 @@ public struct ArchiveConfiguration: Sendable {
     public var keyFile: String?
     /// Without `keyFile`, this must be true: the objects are not encrypted.
     public var isPlain = false
-    /// Objects that only a restore to an earlier time needs are deleted. Nil: nodes delete nothing.
+    /// Objects that only a restore to an earlier time needs are deleted. Nil: all times stay.
     public var keepMilliseconds: UInt64?
     /// A node stops serving while the archive is older than this: from 4 s to a day. Nil: it always continues.
     public var lagMillisecondsMax: UInt64?

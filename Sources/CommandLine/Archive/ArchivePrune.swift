@@ -32,7 +32,12 @@ extension ArchiveCommand {
                     progress.show("objects deleted: \(count)")
                     return true
                 }
-                let outcome = try await pruner.prune(before: end)
+                var outcome = try await pruner.prune(before: end)
+                let swept = try await AbandonedImages(chain).sweepAllButNewest {
+                    progress.show("parts of failed uploads deleted: \($0)")
+                }
+                if let failure = swept.failure { throw .store(failure) }
+                outcome.deletedCount += swept.deletedCount
                 let kept = outcome.keptImage?.point
                 let rest = kept.map { "Restores are possible from \($0)" } ?? "No image is older than \(archiveKeep)"
                 Console.answer(

@@ -14,6 +14,8 @@ final class ChainChecker {
     private(set) var floor: LogIndex = 1
     /// The images that have a manifest now.
     private(set) var images: [ImageName] = []
+    /// The images that have lost a part while they were above the floor.
+    private var swept: Set<ImageName> = []
     private let codec = ObjectCodec(keys: .plain, location: "bucket")
     private let checker: InvariantChecker
 
@@ -34,7 +36,10 @@ final class ChainChecker {
     }
 
     func didCreate(_ name: String, _ content: [UInt8]) {
-        if let image = names.image(in: name), name == names.manifest(of: image) { images.append(image) }
+        if let image = names.image(in: name), name == names.manifest(of: image) {
+            images.append(image)
+            if image.index >= floor, swept.contains(image) { checker.fail(Self.imageRule, "\(name) lacks parts") }
+        }
         if let raised = ObjectNames.index(in: name, under: names.floorFolder), raised > floor { raiseFloor(to: raised) }
         guard let first = ObjectNames.index(in: name, under: names.logFolder), first >= floor else { return }
         guard let link = try? codec.header(of: content, named: name), seal == nil, first == lastIndex + 1 else {
@@ -55,6 +60,10 @@ final class ChainChecker {
 
     func didDelete(_ name: String) {
         let image = names.image(in: name)
+        if let image, image.index >= floor, !images.contains(image), name != names.claim(of: image) {
+            swept.insert(image)
+            return
+        }
         images.removeAll { $0 == image }
         guard let index = image?.index ?? ObjectNames.index(in: name, under: names.logFolder), index >= floor else {
             return

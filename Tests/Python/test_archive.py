@@ -247,8 +247,11 @@ def test_pruning_keeps_the_last_old_image_and_only_if_it_is_whole(archive):
     before, part = archive.files("**/*"), archive.files("image/*/0")[1]
     change(part, -30)
     assert archive.name(part) in archive.refusal("prune", "--archive-keep", "1s")
-    assert archive.files("**/*") == before
     change(part, -30)
+    hidden = part.rename(archive.directory / "part")
+    assert archive.name(part) in archive.refusal("prune", "--archive-keep", "1s")
+    hidden.rename(part)
+    assert archive.files("**/*") == before
     assert archive.json("prune", "--archive-keep", "1s")["keptImage"] == image
     assert archive.json("list")["ranges"][0]["from"] == image
     assert (len(archive.files("image/*/manifest")), archive.json("verify")["problems"], archive.phase()) == (1, [], "last")

@@ -21,8 +21,12 @@ package struct Pruner {
     }
 
     /// Keeps the newest image that is not after `milliseconds`, and everything after it.
-    package func prune(before milliseconds: Int64) async throws(ArchiveError) -> Outcome {
-        let kept = try await newestWholeImage(until: milliseconds)
+    /// - Parameter verification: reads all of that image first, and names a bad object. Without it, an image counts if all of its
+    ///   parts are listed, and an older one stays if they are not.
+    package func prune(before milliseconds: Int64, verification: Verification? = nil)
+        async throws(ArchiveError) -> Outcome
+    {
+        let kept = try await newestWholeImage(until: milliseconds, verification)
         var outcome = Outcome(keptImage: kept?.name)
         let (names, store) = (chain.names, chain.store)
         if let kept, try await chain.floor() < kept.logName {
@@ -44,12 +48,18 @@ package struct Pruner {
         return outcome
     }
 
-    private func newestWholeImage(until milliseconds: Int64) async throws(ArchiveError) -> ChainedImage? {
+    private func newestWholeImage(until milliseconds: Int64, _ verification: Verification?) async throws(ArchiveError)
+        -> ChainedImage?
+    {
         let images = ArchiveImages(chain)
         for image in try await images.complete().reversed() where image.milliseconds <= milliseconds {
-            if let chained = try await images.locate(image), try await images.manifestIfWhole(image) != nil {
-                return chained
+            guard let chained = try await images.locate(image) else { continue }
+            if let verification {
+                try await verification.check(image)
+            } else if try await images.manifestIfWhole(image) == nil {
+                continue
             }
+            return chained
         }
         return nil
     }

@@ -98,7 +98,7 @@ package final class Verification {
     }
 
     /// Reads all parts of the image.
-    package func check(_ image: ImageName) async throws(ArchiveError) {
+    func check(_ image: ImageName) async throws(ArchiveError) {
         let manifest = try await ArchiveImages(chain).manifest(of: image)
         guard digests[image.index] ?? manifest.digestAfter == manifest.digestAfter else {
             throw .foreign(object: chain.describe(image), reason: "the entries of the log do not lead to it")

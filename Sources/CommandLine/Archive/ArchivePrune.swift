@@ -24,15 +24,12 @@ extension ArchiveCommand {
             try options.run { chain, loop throws(ArchiveError) in
                 let progress = ArchiveProgress(clock: loop.clock)
                 let end = loop.clock.wallMilliseconds - archiveKeep.seconds * 1_000
-                // The older images go, so the one that stays has to be readable.
-                if let kept = try await ArchiveImages(chain).newest(where: { $0.milliseconds <= end }) {
-                    try await Verification(chain, executor: loop, report: progress.report).check(kept.name)
-                }
                 let pruner = Pruner(chain) { count in
                     progress.show("objects deleted: \(count)")
                     return true
                 }
-                var outcome = try await pruner.prune(before: end)
+                let verification = Verification(chain, executor: loop, report: progress.report)
+                var outcome = try await pruner.prune(before: end, verification: verification)
                 let swept = try await AbandonedImages(chain).sweepAllButNewest {
                     progress.show("parts of failed uploads deleted: \($0)")
                 }

@@ -158,6 +158,11 @@ package final class ArchiveChain {
         }
     }
 
+    /// As `end`, for a chain that should have this entry.
+    func end(reaching index: LogIndex) async throws(ArchiveError) -> ObjectHeader? {
+        try await end(near: LogIndex(index.rawValue - min(index.rawValue, UInt64(LogObject.logObjectEntryCountMax))))
+    }
+
     /// Creates the object unless its name is taken, and tells what the chain has there.
     package func append(_ object: LogObject) async throws(ArchiveError) -> Appended {
         let (first, name) = (object.header.first, names.log(object.header.first))

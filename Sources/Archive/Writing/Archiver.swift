@@ -14,6 +14,7 @@ package final class Archiver: GroupService {
     private let group: any Group
     private let log: LogWriter
     private let images: ImageWriter
+    private let handover: Handover
     private let logJob: Job
     private let imageJob: Job
     private let pruneJob: Job
@@ -41,6 +42,7 @@ package final class Archiver: GroupService {
         (self.chain, node, group, self.configuration) = (chain, cluster.node, cluster.group, configuration)
         images = ImageWriter(chain, source, group, configuration)
         log = LogWriter(chain, source, group, images, pace: configuration.pace)
+        handover = Handover(chain, source, node)
         // A lease is renewed after a quarter of the bound, and must be archived well before it ends.
         let interval = min(configuration.pace.uploadMilliseconds, (configuration.lagMillisecondsMax ?? .max) / 8)
         logJob = Job(node, every: interval, failing: "cannot upload entries to the archive")
@@ -57,11 +59,13 @@ package final class Archiver: GroupService {
 
     package func tick() {
         guard group.isLeader, group.protocolLevel >= Self.protocolLevel else {
-            for job in [logJob, imageJob, pruneJob] { job.failure = nil }
+            for job in [logJob, imageJob, pruneJob] { job.error = nil }
             node.archive.failure = nil
+            handover.follow()
             return images.abandon()
         }
         node.archive.failure = logJob.failure
+        handover.lead(uploads: logJob)
         if node.phase == .draining { logJob.hurry() }
         if log.hasWork { logJob.runIfDue { [log] () throws(ArchiveError) in try await log.extendChain() } }
         if log.successor != nil { return images.abandon() }

@@ -7,20 +7,23 @@ final class Job {
     private static let archiveRetryMilliseconds: UInt64 = 60_000
 
     /// Why the last run has failed.
-    var failure: String?
+    var error: ArchiveError?
     private(set) var failureCount: UInt64 = 0
     private let node: NodeContext
     private let interval: Nanoseconds
     private let failing: StaticString
     private var dueAt: Nanoseconds = 0
-    private var isRunning = false
+    private(set) var isRunning = false
 
     init(_ node: NodeContext, every milliseconds: UInt64, failing: StaticString) {
         (self.node, interval, self.failing) = (node, .milliseconds(milliseconds), failing)
     }
 
+    var failure: String? { error.map { "\(failing): \($0)" } }
+    var hasStoreFailed: Bool { if case .store = error { true } else { false } }
+
     /// Skips the rest of the interval, unless the last run has failed.
-    func hurry() { if failure == nil { dueAt = 0 } }
+    func hurry() { if error == nil { dueAt = 0 } }
 
     func runSoon(after milliseconds: UInt64) { dueAt = min(dueAt, node.clock.now + .milliseconds(milliseconds)) }
 
@@ -40,10 +43,10 @@ final class Job {
             defer { job.isRunning = false }
             do {
                 try await body()
-                job.failure = nil
+                job.error = nil
             } catch {
                 guard job.node.phase != .stopped else { return }
-                (job.failure, job.failureCount) = ("\(job.failing): \(error)", job.failureCount + 1)
+                (job.error, job.failureCount) = (error, job.failureCount + 1)
                 job.node.log(.warning, job.failing, ["reason": "\(error)"])
                 job.runSoon(after: Job.archiveRetryMilliseconds)
             }

@@ -82,8 +82,7 @@ final class LogWriter {
 
     private func findEnd() async throws(ArchiveError) {
         let (term, archived) = (group.term, node.archive.index)
-        let hint = archived.rawValue - min(archived.rawValue, UInt64(LogObject.logObjectEntryCountMax))
-        var found = try await chain.end(near: LogIndex(hint))
+        var found = try await chain.end(reaching: archived)
         if found == nil { found = try await deletedSeal() }
         (end, endTerm, endAt, lackingIndex, lackingSince) = (found, term, node.clock.now, nil, nil)
         if end?.last ?? 0 < archived { hasLostObjects = true }

@@ -13,13 +13,17 @@ package final class ArchiveSource {
     var onFailure: (StorageError) -> Void = { _ in }
     /// The archive is to continue after an image at this index or a later one.
     package var imageIndex: LogIndex?
+    /// Heartbeats say that this leader cannot use the store.
+    package var isCutOff = false
+    /// Answers to heartbeats say that this follower can use the store.
+    package var offersToLead = false
     private let group: RaftGroup
     private let node: NodeContext
     private let peers: PeerTable
     private let durableLog: DurableLog
     private let stores: GroupStores
     private let locationChecksum: UInt32
-    private var peerFirstIndexes = FlatMap<NodeID, LogIndex>()
+    private var peerProgress = FlatMap<NodeID, ArchiveProgress>()
     /// Where the last read from the disk has ended.
     private var reading: (next: LogIndex, cursor: LogCursor)?
     /// The newest entry that the disk has failed to return.
@@ -64,20 +68,36 @@ package final class ArchiveSource {
         guard id == group.id, message.kind == .heartbeat || message.kind == .heartbeatResponse else { return nil }
         return ArchiveProgress(
             locationChecksum: locationChecksum, archivedIndex: node.archive.index,
-            ageMilliseconds: node.archive.ageMilliseconds, firstIndex: firstIndex)
+            ageMilliseconds: node.archive.ageMilliseconds, firstIndex: firstIndex, isCutOff: isCutOff,
+            offersToLead: offersToLead)
     }
 
     func record(_ progress: ArchiveProgress, of peer: NodeID) {
         guard progress.locationChecksum == locationChecksum, peers.isMember(peer) else { return }
-        peerFirstIndexes[peer] = progress.firstIndex
+        peerProgress[peer] = progress
         node.archive.advance(to: progress.archivedIndex, ageMilliseconds: progress.ageMilliseconds)
     }
 
     /// Asks a voter that has the log from `index` on to lead.
     package func transferLeadership(toHolderOf index: LogIndex) {
-        let holder = group.successor { stores.disk.isHealthy($0) && peerFirstIndexes[$0] ?? LogIndex(.max) <= index }
-        guard let holder else { return }
-        group.core.transferLeadership(to: holder)
+        let holder = group.successor {
+            stores.disk.isHealthy($0) && peerProgress[$0]?.firstIndex ?? LogIndex(.max) <= index
+        }
+        if let holder { transferLeadership(to: holder) }
+    }
+
+    package var isLeaderCutOff: Bool { peerProgress[group.leader]?.isCutOff ?? false }
+
+    /// A voter that offers to lead, and can do so at once.
+    package var volunteer: NodeID? {
+        group.successor {
+            peerProgress[$0]?.offersToLead == true && stores.disk.isHealthy($0)
+                && group.isCaughtUp($0, limits: node.limits.node)
+        }
+    }
+
+    package func transferLeadership(to successor: NodeID) {
+        group.core.transferLeadership(to: successor)
         node.requestTurn()
     }
 

@@ -79,20 +79,20 @@ package final class StandbyServer {
         // Workers may know this address already. They try again after this status, but would end after `UNIMPLEMENTED`.
         let refusal = GRPCStatus(.unavailable, "this is a standby, which serves only after 'raftoral standby promote'")
         for method in Method.all { server.unary(method.path) { call, _ in call.fail(refusal) } }
-        server.unary(StandbyReport.methodPath) { [standby] call, _ in
+        server.unary(DescribeStandbyRequest.methodPath) { [standby] call, _ in
             var report = standby.report
             report.willServe = willServe
-            call.respond(report.encoded)
+            call.respond(report.message.encoded())
             standby.hurry()
         }
         server.setPolicies { path in
             var policy = RoutePolicy()
-            policy.dismissal = path == StandbyReport.methodPath ? .stays : .fails
+            policy.dismissal = path == DescribeStandbyRequest.methodPath ? .stays : .fails
             return policy
         }
         server.dismissal = refusal
         server.authorizePatiently { [access = security.access] in
-            access?.refusal(of: $0, needing: $0.path == StandbyReport.methodPath ? .admin : .anyone)
+            access?.refusal(of: $0, needing: $0.path == DescribeStandbyRequest.methodPath ? .admin : .anyone)
         }
         return server
     }

@@ -104,14 +104,17 @@ final class StandbyTests: XCTestCase {
         }
     }
 
-    func testAReportIsReadAsItWasWrittenAndNoPartOfItIs() throws {
+    func testAReportIsReadAsItWasWrittenAndAMalformedOneIsNot() throws {
         try ReplayBench.run { bench in
             try await bench.gap(upTo: 2)
             var report = try await bench.follow()
             (report.problem, report.record.seal) = ("full", bench.end)
-            let bytes = report.encoded
-            XCTAssertEqual(try StandbyReport(decoding: bytes), report)
-            for count in bytes.indices { XCTAssertThrowsError(try StandbyReport(decoding: Array(bytes[..<count]))) }
+            XCTAssertEqual(StandbyReport(try .init(decoding: report.message.encoded())), report)
+            var wrong = Array(repeating: report.message, count: 6)
+            (wrong[0].address, wrong[1].clusterID, wrong[2].token) = ("", "../other", "\u{1B}")
+            (wrong[3].phase, wrong[4].highestProposerNodeID) = (.unrecognized(9), NodeID(.max))
+            wrong[5].seal.removeLast()
+            for message in wrong { XCTAssertNil(StandbyReport(message)) }
         }
     }
 }

@@ -95,7 +95,7 @@ package final class Standby {
         return isStopped ? nil : directory.data.identity
     }
 
-    /// Looks at the archive now, because a promotion is under way.
+    /// Ends the pause between two reads of the archive, so that a seal or a stop takes effect at once.
     package func hurry() { pause?.fulfill(()) }
 
     /// `run` returns when the request that is under way has ended. The next start replays what was not durable.

@@ -34,6 +34,11 @@ package struct StandbyRecord: Equatable, Sendable {
         successor.members.first { $0.requestID == token && $0.address == address }
     }
 
+    var isWellFormed: Bool {
+        token.utf8.allSatisfy { (0x20..<0x7F).contains($0) } && HostPort(address) != nil
+            && (clusterID.isEmpty || ObjectNames.isClusterID(clusterID))
+    }
+
     func write(to writer: inout ByteWriter) {
         for text in [token, address, clusterID] { writer.append(text: text) }
         writer.append(varint: seal == nil ? 0 : 1)
@@ -43,8 +48,7 @@ package struct StandbyRecord: Equatable, Sendable {
     static func read(from reader: inout ByteReader) throws(MalformedBytes) -> StandbyRecord {
         var record = StandbyRecord(token: try reader.printableText(), address: try reader.text())
         record.clusterID = try reader.text()
-        guard HostPort(record.address) != nil, record.clusterID.isEmpty || ObjectNames.isClusterID(record.clusterID)
-        else { throw reader.expected("an address and the id of a cluster") }
+        guard record.isWellFormed else { throw reader.expected("an address and the id of a cluster") }
         if try reader.number(below: 2) == 1 { record.seal = try ObjectHeader(from: &reader) }
         return record
     }

@@ -1,21 +1,10 @@
 import RaftoralBase
+import RaftoralMessages
 
 /// What a standby tells `raftoral standby promote` about itself.
 package struct StandbyReport: Equatable, Sendable {
-    package enum Phase: UInt8, Sendable {
-        /// The standby has not reached the end of the archive since it started, or it loads an image.
-        case catchingUp
-        case following
-        /// A seal names the standby, which waits for the fence.
-        case sealed
-        case promoted
-    }
-
-    /// The only method that a standby serves. Its request is empty, and its answer is `encoded`.
-    package static let methodPath = "/raftoral.StandbyService/Report"
-
     package var record: StandbyRecord
-    package var phase = Phase.catchingUp
+    package var phase = StandbyPhase.catchingUp
     /// The newest applied entry.
     package var index: LogIndex = 0
     /// How much of the image that it loads has arrived.
@@ -34,28 +23,26 @@ package struct StandbyReport: Equatable, Sendable {
         keyIDs = keys.keys.map(\.id) + (keys.acceptsPlain ? [[]] : [])
     }
 
-    package var encoded: [UInt8] {
-        var writer = ByteWriter()
-        record.write(to: &writer)
-        writer.append(phase.rawValue)
-        for number in [index.rawValue, imageByteCount, highestProposer.rawValue] { writer.append(varint: number) }
-        writer.append(varint: willServe ? 1 : 0)
-        writer.append(text: problem ?? "")
-        writer.append(varint: UInt64(keyIDs.count))
-        for id in keyIDs { writer.append(string: id) }
-        return writer.bytes
+    package var message: DescribeStandbyResponse {
+        var seal = ByteWriter()
+        record.seal?.write(to: &seal)
+        return DescribeStandbyResponse(
+            token: record.token, address: record.address, clusterID: record.clusterID, seal: seal.bytes, phase: phase,
+            appliedIndex: index, imageByteCount: imageByteCount, problem: problem ?? "", willServe: willServe,
+            highestProposerNodeID: highestProposer, keyIDs: keyIDs)
     }
 
-    /// It ignores further bytes, so that a later release can add fields.
-    package init(decoding bytes: [UInt8]) throws(MalformedBytes) {
-        var reader = ByteReader(bytes)
-        record = try StandbyRecord.read(from: &reader)
-        guard let phase = Phase(rawValue: try reader.byte()) else { throw reader.expected("a phase") }
-        self.phase = phase
-        (index, imageByteCount) = (LogIndex(try reader.number()), try reader.number())
-        (highestProposer, willServe) = (NodeID(try reader.number()), try reader.number() != 0)
-        let text = try reader.text()
-        problem = text.isEmpty ? nil : text
-        for _ in 0..<(try reader.count(minimumByteCount: 1)) { keyIDs.append(try reader.string()) }
+    /// The result is nil for a message that no standby of this release sends.
+    package init?(_ message: DescribeStandbyResponse) {
+        record = StandbyRecord(token: message.token, address: message.address, clusterID: message.clusterID)
+        (phase, index, imageByteCount) = (message.phase, message.appliedIndex, message.imageByteCount)
+        (willServe, highestProposer, keyIDs) = (message.willServe, message.highestProposerNodeID, message.keyIDs)
+        problem = message.problem.isEmpty ? nil : message.problem
+        var seal = ByteReader(message.seal)
+        record.seal = try? ObjectHeader(from: &seal)
+        if case .unrecognized = phase { return nil }
+        guard record.isWellFormed, record.seal != nil || message.seal.isEmpty,
+            max(index.rawValue, highestProposer.rawValue) < ObjectHeader.numberEnd
+        else { return nil }
     }
 }

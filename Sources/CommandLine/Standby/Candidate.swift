@@ -78,30 +78,24 @@ final class Candidate {
             return try take(report)
         }
         if case .idle = state { return }
-        switch await askForReport() {
-        case .success(let bytes):
-            guard let report = try? StandbyReport(decoding: bytes) else {
-                throw ClientFailure("The answer of \(address) cannot be read. Promote with the standby's release.")
-            }
-            try take(report)
-        case .failure(let status) where status.code == .unimplemented:
-            let client = NodeClient(address, environment)
-            defer { client.close() }
+        // Each look has a connection of its own, because a channel would back off while the standby becomes a node.
+        let client = NodeClient(address, environment)
+        defer { client.close() }
+        let answer: DescribeStandbyResponse
+        do throws(GRPCStatus) {
+            answer = try await client.call(
+                DescribeStandbyRequest.methodPath, DescribeStandbyRequest(), DescribeStandbyResponse.self,
+                timeout: Self.promotionCallTimeout)
+        } catch {
+            state = .silent(error)
+            guard error.code == .unimplemented else { return }
             do throws(GRPCStatus) { state = .node(try await client.status()) } catch { state = .silent(error) }
-        case .failure(let status): state = .silent(status)
+            return
         }
-    }
-
-    /// Each call has a connection of its own, because a channel would back off while the standby becomes a node.
-    private func askForReport() async -> Result<[UInt8], GRPCStatus> {
-        let channel = GRPCChannel(
-            network: environment.network, clock: environment.clock, turns: environment.turns, target: address,
-            limits: Limits().wire, random: SeededRandom(seed: environment.randomSeed),
-            credentials: environment.credentials)
-        defer { channel.close() }
-        return await completed { done in
-            _ = channel.unary(StandbyReport.methodPath, [], timeout: Self.promotionCallTimeout) { done($0) }
+        guard let report = StandbyReport(answer) else {
+            throw ClientFailure("The answer of \(address) cannot be read. Promote with the standby's release.")
         }
+        try take(report)
     }
 
     private func take(_ report: StandbyReport) throws(ClientFailure) {

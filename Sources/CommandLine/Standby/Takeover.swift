@@ -249,14 +249,14 @@ final class Takeover {
         }
     }
 
-    private func failure(_ status: GRPCStatus, at address: HostPort, _ whom: String) -> ClientFailure {
+    private func failure(_ status: GRPCStatus, at address: HostPort, _ subject: String) -> ClientFailure {
         var failure = ClientFailure(status, at: [address])
         // The usual advice names --address, which this command lacks.
         if status.code == .unavailable {
             failure.text =
                 "\(status.message)\n  • Check the address, that the process runs, and whether it needs --tls-ca."
         }
-        failure.text = "Cannot use \(whom) at \(address): \(failure.text)"
+        failure.text = "Cannot use \(subject) at \(address): \(failure.text)"
         return failure
     }
 }

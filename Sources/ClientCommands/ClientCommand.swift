@@ -89,7 +89,8 @@ package struct ClusterClient {
                 Request.methodPath, request, Request.Answer.self, kind: kind,
                 timeout: waits ? nil : .seconds(options.timeout))
         } catch {
-            throw ClientFailure(error, at: options.address.addresses, isCleartext: !options.security.isTLS)
+            throw ClientFailure(
+                error, at: options.address.addresses, method: Request.methodPath, isCleartext: !options.security.isTLS)
         }
     }
 
@@ -105,7 +106,7 @@ package struct ClusterClient {
         do throws(GRPCStatus) {
             return try await client.call(Request.methodPath, request, Request.Answer.self, timeout: .seconds(timeout))
         } catch {
-            throw ClientFailure(error, at: [address], isCleartext: !options.security.isTLS)
+            throw ClientFailure(error, at: [address], method: Request.methodPath, isCleartext: !options.security.isTLS)
         }
     }
 

@@ -1,4 +1,7 @@
 import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
 import RaftoralTransport
 
 /// What a client command ends with, for scripts. Documented in docs/reference/commands.md.
@@ -34,32 +37,33 @@ package struct ClientFailure: Error {
                 + "\n  • Start the nodes that are down, and check that they reach each other.", .unavailable)
     }
 
-    private static func whereToLook(_ message: String) -> String {
-        if message.hasPrefix("there is no workflow") || message.hasPrefix("there is no run") {
+    private static func whereToLook(after method: String) -> String {
+        if method.hasPrefix("/raftoral.WorkflowService/"), method != StartWorkflowRequest.methodPath {
             return "\n  • 'raftoral workflow list' lists the workflows."
         }
-        if message.hasPrefix("Namespace ") { return "\n  • 'raftoral namespace list' lists the namespaces." }
-        return message.hasPrefix("there is no node") ? "\n  • 'raftoral cluster members' lists the nodes." : ""
+        let namesNode = [RemoveRequest.methodPath, TransferLeaderRequest.methodPath].contains(method)
+        return namesNode ? "\n  • 'raftoral cluster members' lists the nodes." : ""
     }
 
-    /// `isCleartext`: the call went without TLS.
-    package init(_ status: GRPCStatus, at addresses: [HostPort], isCleartext: Bool = false) {
+    /// - Parameters:
+    ///   - method: the path of the call.
+    ///   - isCleartext: the call went without TLS.
+    package init(_ status: GRPCStatus, at addresses: [HostPort], method: String = "", isCleartext: Bool = false) {
         let address = addresses.map(\.description).joined(separator: " or ")
         let hint =
             switch status.code {
-            case .unavailable where status.message.contains(" TLS"): "\n  • \(Self.aboutTLS)"
-            case .unavailable where isCleartext && status.message.contains(" lost: "):
+            case .unavailable where status.cause == .handshake && isCleartext:
                 "\n  • The node may take TLS only: give the file of its CA by --tls-ca, or --tls for the system's CAs."
-                    + "\n  • 'raftoral cluster status' shows whether the cluster has a leader."
-            // These refusals say themselves what to do.
-            case .unavailable
-            where status.message.contains("cluster has stopped") || status.message.contains("--archive"): ""
-            case .unavailable:
+            case .unavailable where status.cause == .handshake: "\n  • \(Self.aboutTLS)"
+            case .unavailable where status.cause == .connection:
                 "\n  • Check that a node runs at \(address); --address names another one."
-                    + "\n  • 'raftoral cluster status' shows whether the cluster has a leader."
+            case .unavailable where method != GetOverviewRequest.methodPath:
+                "\n  • 'raftoral status' shows the state of the cluster."
             case .deadlineExceeded: "\n  • The node did not answer in time: try again, or raise --timeout."
-            case .notFound: Self.whereToLook(status.message)
-            case .alreadyExists where status.message.hasPrefix("Namespace "):
+            case .notFound where status.cause == .unknownNamespace:
+                "\n  • 'raftoral namespace list' lists the namespaces."
+            case .notFound: Self.whereToLook(after: method)
+            case .alreadyExists where method == Temporal.RegisterNamespaceRequest.methodPath:
                 "\n  • 'raftoral namespace update' changes it."
             case .alreadyExists: "\n  • Choose another id, or leave it out to get a generated one."
             case .resourceExhausted:

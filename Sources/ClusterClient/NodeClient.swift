@@ -47,13 +47,28 @@ public final class NodeClient {
     ) -> ClientCall {
         weak var sent: ClientCall?
         let call = channel.unary(path, request.encoded(), metadata: metadata, timeout: timeout) { result in
-            completion(result.flatMap(Self.decode), sent?.wasSent ?? true)
+            let explained = result.mapError { Self.explained($0, by: sent) }
+            completion(explained.flatMap(Self.decode), sent?.wasSent ?? true)
         }
         sent = call
         return call
     }
 
     public func close() { channel.close() }
+
+    /// Only the details of the status tell a missing namespace from something that is missing in it.
+    private static func explained(_ status: GRPCStatus, by call: ClientCall?) -> GRPCStatus {
+        guard status.code == .notFound, let details = call?.responseTrailers.bytes("grpc-status-details-bin").first
+        else {
+            return status
+        }
+        var status = status
+        let types = NumberedFields(details[...]).parts(StatusField.details).map { $0.text(AnyField.typeURL) }
+        if types.contains("type.googleapis.com/temporal.api.errordetails.v1.NamespaceNotFoundFailure") {
+            status.cause = .unknownNamespace
+        }
+        return status
+    }
 
     private static func decode<Response: WireMessage>(_ bytes: [UInt8]) -> Result<Response, GRPCStatus> {
         do throws(DecodingFailure) {

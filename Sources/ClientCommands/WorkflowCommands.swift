@@ -59,13 +59,12 @@ package enum WorkflowCommands {
             abstract: "Wait for the end of a workflow and print its result.")
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Argument(help: "The workflow's id.") var id: String
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
+        @OptionGroup var target: RunTarget
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let names = run == nil ? nil : try await client.resolve(run, of: id, in: scope.namespace)
-            try await client.printResult(of: id, run: names, in: scope.namespace)
+            let names =
+                target.run == nil ? nil : try await client.resolve(target.run, of: target.id, in: target.namespace)
+            try await client.printResult(of: target.id, run: names, in: target.namespace)
         }
     }
 
@@ -73,13 +72,11 @@ package enum WorkflowCommands {
         static let configuration = CommandConfiguration(abstract: "Show a workflow and every recorded step.")
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Argument(help: "The workflow's id.") var id: String
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
+        @OptionGroup var target: RunTarget
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let answer = try await client.describe(run, of: id, in: scope.namespace)
-            let waits = await client.waits(of: [answer.summary], in: scope.namespace)
+            let answer = try await client.describe(target.run, of: target.id, in: target.namespace)
+            let waits = await client.waits(of: [answer.summary], in: target.namespace)
             guard options.output == .table else { return Console.json(WorkflowView(answer, waits[answer.summary])) }
             let summary = answer.summary
             Console.show("\(summary.workflowID), run \(summary.names): \(summary.title)")

@@ -11,11 +11,9 @@ extension WorkflowCommands {
             discussion: "The workflow receives the value when it waits for the next signal of this name.")
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Argument(help: "The workflow's id.") var id: String
+        @OptionGroup var target: RunTarget
         @Argument(help: "The signal's name.") var name: String
         @Option(parsing: .unconditional, help: "The value, as JSON. Default: no argument.") var value: String?
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
         @Option(help: "An id for this signal. A repetition with the same one has no effect.") var requestID: String = ""
 
         func validate() throws { _ = try value.map { try WorkflowInput.argument($0) } }
@@ -24,10 +22,11 @@ extension WorkflowCommands {
             let value = try WorkflowInput.read(value, orFile: nil)
             try await client.write(
                 SignalWorkflowRequest(
-                    workflowID: id, runID: try await client.shortID(run, of: id, in: scope.namespace), name: name,
+                    workflowID: target.id,
+                    runID: try await client.shortID(target.run, of: target.id, in: target.namespace), name: name,
                     value: self.value == nil ? nil : Payload(data: Array(value.text.utf8)),
-                    requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: scope.namespace))
-            client.report(["workflowID": id, "signal": name], "✓ \(id) has the signal '\(name)'")
+                    requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: target.namespace))
+            client.report(["workflowID": target.id, "signal": name], "✓ \(target.id) has the signal '\(name)'")
         }
     }
 
@@ -37,17 +36,16 @@ extension WorkflowCommands {
             discussion: "Its code may undo finished steps first. To end it at once: raftoral workflow terminate.")
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Argument(help: "The workflow's id.") var id: String
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
+        @OptionGroup var target: RunTarget
         @Option(help: "Stored with the run.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.write(
                 CancelWorkflowRequest(
-                    workflowID: id, runID: try await client.shortID(run, of: id, in: scope.namespace), reason: reason,
-                    namespace: scope.namespace))
-            client.report(["workflowID": id], "✓ \(id) is asked to end")
+                    workflowID: target.id,
+                    runID: try await client.shortID(target.run, of: target.id, in: target.namespace), reason: reason,
+                    namespace: target.namespace))
+            client.report(["workflowID": target.id], "✓ \(target.id) is asked to end")
         }
     }
 
@@ -59,20 +57,19 @@ extension WorkflowCommands {
                 """)
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Argument(help: "The workflow's id.") var id: String
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
+        @OptionGroup var target: RunTarget
         @Option(help: "Stored with the run, as its failure.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var run = self.run.flatMap(RunID.init)
-            if run == nil { run = try await client.resolve(self.run, of: id, in: scope.namespace).id }
+            var run = target.run.flatMap(RunID.init)
+            if run == nil { run = try await client.resolve(target.run, of: target.id, in: target.namespace).id }
             let answer = try await client.write(
-                TerminateWorkflowRequest(workflowID: id, runID: run, reason: reason, namespace: scope.namespace))
+                TerminateWorkflowRequest(workflowID: target.id, runID: run, reason: reason, namespace: target.namespace)
+            )
             let names = RunNames(id: answer.runID, uuid: answer.runUUID)
             let wasOver = answer.status == .terminated ? "" : "had ended before: "
-            let view = names.json(with: ["workflowID": id, "status": "\(answer.status)"])
-            client.report(view, "\(id), run \(names): \(wasOver)\(answer.status)")
+            let view = names.json(with: ["workflowID": target.id, "status": "\(answer.status)"])
+            client.report(view, "\(target.id), run \(names): \(wasOver)\(answer.status)")
         }
     }
 
@@ -82,16 +79,15 @@ extension WorkflowCommands {
             discussion: "Tasks that workers have already may end. Signals and timers are recorded for later.")
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Argument(help: "The workflow's id.") var id: String
+        @OptionGroup var target: WorkflowTarget
         @Option(help: "Why. Stored in the history.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.write(
                 Temporal.PauseWorkflowExecutionRequest(
-                    namespace: scope.name, workflowID: id, identity: "raftoral", reason: reason,
+                    namespace: target.scope.name, workflowID: target.id, identity: "raftoral", reason: reason,
                     requestID: UUID().uuidString))
-            client.report(["workflowID": id], "✓ \(id) is paused")
+            client.report(["workflowID": target.id], "✓ \(target.id) is paused")
         }
     }
 
@@ -100,16 +96,15 @@ extension WorkflowCommands {
             abstract: "Let a paused workflow continue.")
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Argument(help: "The workflow's id.") var id: String
+        @OptionGroup var target: WorkflowTarget
         @Option(help: "Why. Stored in the history.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.write(
                 Temporal.UnpauseWorkflowExecutionRequest(
-                    namespace: scope.name, workflowID: id, identity: "raftoral", reason: reason,
+                    namespace: target.scope.name, workflowID: target.id, identity: "raftoral", reason: reason,
                     requestID: UUID().uuidString))
-            client.report(["workflowID": id], "✓ \(id) continues")
+            client.report(["workflowID": target.id], "✓ \(target.id) continues")
         }
     }
 
@@ -119,19 +114,18 @@ extension WorkflowCommands {
             discussion: "A run that has not ended is terminated first. Other runs of the same id stay.")
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var scope: NamespaceOption
-        @Argument(help: "The workflow's id.") var id: String
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
+        @OptionGroup var target: RunTarget
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let run = try await client.resolve(run, of: id, in: scope.namespace)
+            let run = try await client.resolve(target.run, of: target.id, in: target.namespace)
             do throws(ClientFailure) {
-                try await client.write(DeleteWorkflowRequest(workflowID: id, runID: run.id, namespace: scope.namespace))
+                try await client.write(
+                    DeleteWorkflowRequest(workflowID: target.id, runID: run.id, namespace: target.namespace))
             } catch {
                 // The run was there a moment ago, so this answers a repetition of the call.
-                guard error.exit == .notFound, self.run == nil || !run.uuid.isEmpty else { throw error }
+                guard error.exit == .notFound, target.run == nil || !run.uuid.isEmpty else { throw error }
             }
-            client.report(run.json(with: ["workflowID": id]), "✓ \(id), run \(run) is deleted")
+            client.report(run.json(with: ["workflowID": target.id]), "✓ \(target.id), run \(run) is deleted")
         }
     }
 }

@@ -2,7 +2,6 @@ import ArgumentParser
 import RaftoralArchive
 import RaftoralBase
 import RaftoralClientCommands
-import RaftoralNode
 import RaftoralReactor
 
 extension ArchiveCommand {
@@ -20,8 +19,7 @@ extension ArchiveCommand {
             help: ArgumentHelp("Include all entries before this one of 'raftoral archive log'.", valueName: "index"))
         var before: UInt64?
         @Flag(help: "Replace the file if it exists.") var force = false
-        @Option(help: "The memory that the command keeps to, such as 512MiB.", transform: MemorySize.argument)
-        var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
+        @OptionGroup var replaying: ReplayOptions
 
         private struct View: Encodable {
             var file: String
@@ -66,15 +64,14 @@ extension ArchiveCommand {
                 progress.lastIndex = survey?.end.last
             }
             try survey?.check(target)
-            var limits = Limits()
-            limits.fit(memoryByteCount: memory.byteCount)
+            let (limits, machines) = replaying.resources(stateCount: 1)
             let directory = try WorkDirectory(Extraction.workDirectory(for: out))
             defer { directory.remove() }
             let signals = WorkDirectory.removeAtSignal([directory], on: loop)
             defer { signals.cancel() }
             return try await Extraction.run(
                 chain: chain, target: target, out: out, replaces: force,
-                machines: Node.machines(limits: limits) { Console.error($0) },
+                machines: machines,
                 environment: loop.environment(disk: FileDisk(), randomSeed: 0), limits: limits, onEvent: progress.report
             )
         }

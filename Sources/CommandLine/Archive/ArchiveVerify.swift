@@ -3,7 +3,6 @@ import RaftoralArchive
 import RaftoralBase
 import RaftoralClientCommands
 import FoundationEssentials
-import RaftoralNode
 import RaftoralReactor
 
 extension ArchiveCommand {
@@ -11,13 +10,13 @@ extension ArchiveCommand {
         static let configuration = CommandConfiguration(
             abstract: "Read every object of the archive. If one is missing or bad, exit with 1 and name it.")
         @OptionGroup var options: Options
-        @Flag(help: "Also replay the whole log, and compare the result with each image.") var deep = false
+        @Flag(help: "Also replay the whole log, and compare the result with each image. It needs 512MiB.") var deep =
+            false
         @Option(
             name: .customLong("work-dir"),
             help: "Where --deep keeps two copies of the state. Default: $TMPDIR, or /var/tmp.", completion: .directory)
         var workDirectory: String?
-        @Option(help: "The memory that --deep keeps to. It needs at least 512MiB.", transform: MemorySize.argument)
-        var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
+        @OptionGroup var replaying: ReplayOptions
 
         private struct View: Encodable {
             var clusterID: String
@@ -66,10 +65,9 @@ extension ArchiveCommand {
             defer { second.remove() }
             let signals = WorkDirectory.removeAtSignal([first, second], on: loop)
             defer { signals.cancel() }
-            var limits = Limits()
-            limits.fit(memoryByteCount: memory.byteCount / 2)
+            let (limits, machines) = replaying.resources(stateCount: 2)
             let verification = DeepVerification(
-                chain, machines: Node.machines(limits: limits) { Console.error($0) },
+                chain, machines: machines,
                 environment: loop.environment(disk: FileDisk(), randomSeed: 0), limits: limits, report: progress.report)
             try await verification.run(replayingIn: first.path, comparingIn: second.path)
             return verification

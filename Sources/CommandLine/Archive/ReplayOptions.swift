@@ -1,0 +1,18 @@
+import ArgumentParser
+import RaftoralBase
+import RaftoralClientCommands
+import RaftoralCluster
+import RaftoralNode
+
+/// The resources of a command that replays an archive.
+struct ReplayOptions: ParsableArguments {
+    @Option(help: "The memory that the replay keeps to, such as 512MiB.", transform: MemorySize.argument)
+    var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
+
+    /// - Parameter stateCount: so many states share the memory.
+    func resources(stateCount: Int) -> (limits: Limits, machines: StateMachines) {
+        var limits = Limits()
+        limits.fit(memoryByteCount: memory.byteCount / stateCount)
+        return (limits, Node.machines(limits: limits) { Console.error($0) })
+    }
+}

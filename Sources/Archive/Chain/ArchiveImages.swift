@@ -86,7 +86,7 @@ package struct ArchiveImages {
         }
     }
 
-    private func read(_ name: String) async throws(ArchiveError) -> (header: ObjectHeader, body: [UInt8]) {
+    func read(_ name: String) async throws(ArchiveError) -> (header: ObjectHeader, body: [UInt8]) {
         guard let bytes = try await chain.get(name) else { throw .missing(object: chain.codec.describe(name)) }
         return try await chain.work.run { [codec = chain.codec] () throws(ArchiveError) in
             try codec.decode(bytes, named: name)

@@ -2,12 +2,6 @@ import RaftoralBase
 
 /// What a chain can restore. It reads the last object, the gaps and the manifests, so it does not notice a bad object between them.
 package struct ArchiveSurvey {
-    // The estimate assumes these rates. They are cautious for a bucket in the same region.
-    private static let imageBytesPerSecond = 50e6
-    private static let logBytesPerSecond = 20e6
-    private static let entriesPerSecond = 20e3
-    private static let objectsPerSecond = 200.0
-
     /// Of the last object, which may be a seal.
     package let end: ObjectHeader
     /// Oldest first. A chain begins with a gap, unless that is pruned.
@@ -53,19 +47,6 @@ package struct ArchiveSurvey {
             throw .inGap(target, gap)
         }
         if isAfter(end.end) { throw .tooLate(target, after: end.end) }
-    }
-
-    /// Estimates how long the extraction of the newest state takes. Nil: the chain has no image of its own.
-    package func restoreSeconds() async throws(ArchiveError) -> Int64? {
-        guard let image = images.last, let chained = try await ArchiveImages(chain).locate(image),
-            let covering = try await chain.header(chained.logName)
-        else { return nil }
-        let imageByteCount = Double(try await ArchiveImages(chain).manifest(of: image).imageByteCount)
-        let logByteCount = max(0, Double(end.logByteCount) - Double(covering.logByteCount))
-        let entryCount = Double(end.last.rawValue - image.index.rawValue)
-        let objectCount = min(entryCount, Double(end.lastMilliseconds - image.milliseconds) / 1_000)
-        let replay = entryCount / Self.entriesPerSecond + logByteCount / Self.logBytesPerSecond
-        return 1 + Int64(imageByteCount / Self.imageBytesPerSecond + max(replay, objectCount / Self.objectsPerSecond))
     }
 }
 

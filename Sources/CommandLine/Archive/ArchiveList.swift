@@ -6,7 +6,7 @@ import RaftoralClientCommands
 extension ArchiveCommand {
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show the times that can be restored, and how long that takes.",
+            abstract: "Show the times that can be restored, and how much work that is.",
             discussion: "It reads only a few objects. 'raftoral archive verify' checks all of them.")
         @OptionGroup var options: Options
 
@@ -29,19 +29,23 @@ extension ArchiveCommand {
             var predecessorID: String?
             /// The cluster that the seal names.
             var successorID: String?
-            var restoreSeconds: Int64?
+            /// What an extract of the newest state reads.
+            var imageByteCount, entryCount: UInt64?
+            var readSeconds: Int64?
         }
 
         func run() throws {
-            try options.run { chain, _ throws(ArchiveError) in
+            try options.run { chain, loop throws(ArchiveError) in
                 let survey = try await ArchiveSurvey(chain)
+                let effort = try await RestoreEffort(chain, survey, clock: loop.clock, executor: loop)
                 let view = View(
                     clusterID: chain.clusterID, ranges: survey.ranges.map { Span($0.first, $0.last) },
                     gaps: survey.gaps.filter { $0.first > 1 }.map { Span($0.beforeGap, $0.end) },
                     images: survey.images.map { PointView($0.point) }, newest: PointView(survey.end.end),
                     predecessorID: survey.gaps.first?.predecessor,
                     successorID: survey.end.kind == .seal ? survey.end.members.clusterID : nil,
-                    restoreSeconds: try await survey.restoreSeconds())
+                    imageByteCount: effort?.imageByteCount, entryCount: effort?.entryCount,
+                    readSeconds: effort?.readSeconds)
                 if options.output == .json { Console.json(view) } else { show(view) }
                 guard view.ranges.isEmpty else { return }
                 throw .refused("nothing can be restored. 'raftoral archive verify' names the missing image")
@@ -57,8 +61,13 @@ extension ArchiveCommand {
             if let id = view.successorID {
                 Console.out("It is sealed after entry \(view.newest.index). Cluster \(id) continues.")
             }
-            guard let seconds = view.restoreSeconds else { return }
-            Console.out("Extracting the newest state takes about \(TimeSpan(seconds: seconds)).")
+            guard let byteCount = view.imageByteCount, let entryCount = view.entryCount else { return }
+            Console.out("The newest state is an image of \(byteCount) bytes and \(entryCount) entries.")
+            guard let seconds = view.readSeconds else {
+                return Console.out("Some of that cannot be read: run 'raftoral archive verify'.")
+            }
+            Console.out(
+                "By a sample, reading them here takes \(TimeSpan(seconds: max(1, seconds))). The replay adds to that.")
         }
     }
 }

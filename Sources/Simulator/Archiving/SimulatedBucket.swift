@@ -12,6 +12,14 @@ final class SimulatedBucket {
         var delayedPerMille = 0
     }
 
+    struct Request {
+        enum Kind { case create, get, list, delete }
+
+        let kind: Kind
+        let host: String
+        let name: String
+    }
+
     private static let timeout = Nanoseconds.seconds(4)
 
     private(set) var objects: [String: [UInt8]]
@@ -20,6 +28,8 @@ final class SimulatedBucket {
     var mishaps = Mishaps()
     var isRough: () -> Bool = { false }
     var isReachable: (_ host: String) -> Bool = { _ in true }
+    /// Chooses requests that fail at once.
+    var refuses: (Request) -> Bool = { _ in false }
     /// Chooses creations that wait, without a timeout, until `release`.
     var holds: (_ host: String, _ name: String) -> Bool = { _, _ in false }
     var didCreate: (_ name: String, _ content: [UInt8]) -> Void = { _, _ in }
@@ -77,7 +87,7 @@ final class SimulatedBucket {
         func abandon() { for number in failures.keys.sorted() { failures.removeValue(forKey: number)?() } }
 
         func create(_ name: String, _ content: [UInt8], completion: @escaping Completion<Bool>) {
-            request(name, isHeld: bucket.holds(loop.host, name), completion) { [bucket] in
+            request(.create, name, isHeld: bucket.holds(loop.host, name), completion) { [bucket] in
                 guard bucket.objects[name] == nil else { return false }
                 bucket.objects[name] = content
                 bucket.didCreate(name, content)
@@ -86,27 +96,29 @@ final class SimulatedBucket {
         }
 
         func get(_ name: String, byteCountMax: Int, completion: @escaping Completion<[UInt8]?>) {
-            request(name, completion) { [bucket] in bucket.objects[name] }
+            request(.get, name, completion) { [bucket] in bucket.objects[name] }
         }
 
         func list(_ prefix: String, after: String, countMax: Int, completion: @escaping Completion<[String]>) {
-            request(prefix, completion) { [bucket] in
+            request(.list, prefix, completion) { [bucket] in
                 Array(bucket.names(under: prefix).drop { $0 <= after }.prefix(countMax))
             }
         }
 
         func delete(_ name: String, completion: @escaping Completion<Void>) {
-            request(name, completion) { [bucket] in
+            request(.delete, name, completion) { [bucket] in
                 if bucket.objects.removeValue(forKey: name) != nil { bucket.didDelete(name) }
             }
         }
 
         private func request<Value>(
-            _ name: String, isHeld: Bool = false, _ completion: @escaping Completion<Value>,
+            _ kind: Request.Kind, _ name: String, isHeld: Bool = false, _ completion: @escaping Completion<Value>,
             _ effect: @escaping () -> Value
         ) {
             let fail = { completion(.failure(ObjectStoreError(.unavailable, "no answer for \(name)"))) }
-            guard loop.isAlive else { return loop.deliver(fail) }
+            guard loop.isAlive, !bucket.refuses(Request(kind: kind, host: loop.host, name: name)) else {
+                return loop.deliver(fail)
+            }
             requestCount += 1
             let number = requestCount
             failures[number] = fail

@@ -70,12 +70,19 @@ public struct AccessPolicy: Sendable, Equatable {
     private(set) var hasNamespaceRoles = false
 
     public init(parsing text: String) throws(Malformed) {
+        var first: Malformed?
+        self.init(parsing: text) { first = first ?? $0 }
+        if let first { throw first }
+    }
+
+    /// Leaves out each wrong line, and reports it.
+    init(parsing text: String, onMistake: (Malformed) -> Void) {
         for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
             do throws(Reason) {
                 let words = try Self.words(line)
                 if !words.isEmpty { rules.append(try Self.rule(words)) }
             } catch {
-                throw Malformed(line: index + 1, reason: error.text)
+                onMistake(Malformed(line: index + 1, reason: error.text))
             }
         }
         hasNamespaceRoles = rules.contains { $0.grants.contains { $0.namespace != nil } }

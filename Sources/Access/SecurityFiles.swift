@@ -32,6 +32,8 @@ public struct SecurityFiles: Sendable, Equatable {
 /// Why security files cannot be used. Says nothing of what is secret in them.
 public struct SecurityFailure: Error, Equatable, Sendable, CustomStringConvertible {
     public var description: String
+    /// Replaces a description that quotes the file, for callers who may not read it. A token may have been pasted there.
+    package var summary: String?
 
     package init(description: String) { self.description = description }
 }
@@ -51,74 +53,9 @@ extension SecurityFiles {
 
     /// Reads all files. Blocks.
     public func load(from disk: any Disk) throws(SecurityFailure) -> LoadedSecurity {
-        var loaded = LoadedSecurity()
-        if let tlsCertificate {
-            guard let tlsKey else {
-                throw SecurityFailure(description: "--tls-cert \(tlsCertificate) needs its --tls-key")
-            }
-            let credentials = try Self.credentials(certificate: tlsCertificate, key: tlsKey, trusted: tlsCA, disk)
-            loaded.tls = TLSSettings(server: credentials, clients: clientAuthentication, client: credentials)
-        } else if tlsKey != nil || tlsCA != nil || clientAuthentication != .none {
-            throw SecurityFailure(description: "--tls-key, --tls-ca and --tls-client-auth need --tls-cert")
-        }
-        if let peerCertificate {
-            guard let peerKey, let peerCA else {
-                throw SecurityFailure(
-                    description:
-                        "--peer-tls-cert \(peerCertificate) needs its --peer-tls-key and the --peer-tls-ca of all nodes"
-                )
-            }
-            guard loaded.tls != nil else {
-                throw SecurityFailure(
-                    description: "--peer-tls-cert needs --tls-cert: nodes and clients come to the same port")
-            }
-            loaded.tls?.peers = try Self.credentials(
-                certificate: peerCertificate, key: peerKey, trusted: peerCA, disk)
-            loaded.rules.havePeersCertificates = true
-        } else if peerKey != nil || peerCA != nil {
-            throw SecurityFailure(description: "--peer-tls-key and --peer-tls-ca need --peer-tls-cert")
-        }
-        if let clusterToken { try loadTokens(clusterToken, disk, &loaded) }
-        if let access {
-            guard clusterToken != nil || peerCertificate != nil else {
-                throw SecurityFailure(
-                    description:
-                        "--access-file \(access) needs --cluster-token-file or --peer-tls-cert, because without them "
-                        + "no other node can prove that it is one, and none could join")
-            }
-            let saved = try Self.text(access, disk)
-            guard saved.lines.contains(where: { !$0.hasPrefix("#") }) else {
-                // Mostly a file that is being written.
-                throw SecurityFailure(description: "\(access) holds no rule, so that nobody could do anything")
-            }
-            do throws(AccessPolicy.Malformed) {
-                loaded.rules.policy = try AccessPolicy(parsing: saved.text)
-            } catch {
-                throw SecurityFailure(description: "\(access): \(error)")
-            }
-        }
-        try jwt.checkFlags()
-        try jwt.checkCA(on: disk)
-        loaded.rules.jwt = jwt.isEnabled ? jwt : nil
-        loaded.rules.keys = try jwt.loadKeys(from: disk)
-        loaded.rules.clientSecret = try jwt.loadClientSecret(from: disk)
-        return loaded
-    }
-
-    private func loadTokens(
-        _ path: String, _ disk: any Disk, _ loaded: inout LoadedSecurity
-    ) throws(SecurityFailure) {
-        let tokens = try Self.text(path, disk).lines
-        guard let first = tokens.first else { throw SecurityFailure(description: "\(path) holds no token") }
-        let areUsable = tokens.allSatisfy { token in
-            token.utf8.count >= 16 && token.utf8.allSatisfy { (0x21...0x7E).contains($0) }
-        }
-        guard areUsable else {
-            throw SecurityFailure(
-                description: "\(path): a token has at least 16 characters, printable ASCII without spaces")
-        }
-        loaded.clusterToken = first
-        loaded.rules.clusterTokens = tokens.map { Digest.sha256(Array($0.utf8)) }
+        let reading = SecurityReading(self, from: disk)
+        if let failure = (reading.flagFailures + reading.fileFailures).first { throw failure }
+        return reading.loaded
     }
 
     static func text(_ path: String, _ disk: any Disk) throws(SecurityFailure) -> SavedText {

@@ -8,6 +8,8 @@ package final class NodeProblems {
 
     private var sources: [(kind: String, sentences: () -> [String])] = []
 
+    package init() {}
+
     /// - Parameters:
     ///   - kind: the label in the metric. Several sources may share one.
     ///   - sentences: each continues "Node 2: ", says what to do, and has no full stop. Readers see them, so they have no secret.
@@ -17,7 +19,7 @@ package final class NodeProblems {
         sources.flatMap { $0.sentences() }.map { String($0.unicodeScalars.prefix(Self.problemCharacterCountMax)) }
     }
 
-    func collect(into exposition: inout Exposition) {
+    package func collect(into exposition: inout Exposition) {
         let counts = Dictionary(sources.map { ($0.kind, $0.sentences().count) }, uniquingKeysWith: +)
         for (kind, count) in counts.sorted(by: { $0.key < $1.key }) {
             exposition.gauge(

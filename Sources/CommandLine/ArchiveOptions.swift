@@ -39,9 +39,9 @@ struct ArchiveOptions: ParsableArguments {
 
     func validate() throws {
         if archive == nil, archiveKeyFile != nil || archivePlain || archiveKeep != nil || archiveLagMax != nil {
-            throw ValidationError("The flags of an archive need --archive: give s3://BUCKET/PREFIX or a folder.")
+            try FlagRules.refuse("The flags of an archive need --archive: give s3://BUCKET/PREFIX or a folder.")
         }
-        if let problem = configuration?.problem { throw ValidationError(problem) }
+        if let problem = configuration?.problem { try FlagRules.refuse(problem) }
     }
 
     var configuration: ArchiveConfiguration? {

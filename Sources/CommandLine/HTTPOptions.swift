@@ -24,7 +24,7 @@ struct HTTPOptions: ParsableArguments {
 
     func validate() throws {
         for name in httpHost where name.contains("*") || (HostPort(name) ?? HostPort(name + ":0")) == nil {
-            throw ValidationError("--http-host is HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
+            try FlagRules.refuse("--http-host is HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
         }
     }
 

@@ -51,7 +51,7 @@ struct NodeOptions: ParsableArguments {
 
     func validate() throws {
         if clientAddress == address, address.port != 0 {
-            throw ValidationError("--client-address is a second port: give it another one than --address.")
+            try FlagRules.refuse("--client-address is a second port: give it another one than --address.")
         }
     }
 

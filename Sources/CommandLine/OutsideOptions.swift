@@ -32,7 +32,7 @@ struct OutsideOptions: ParsableArguments {
     func validate() throws {
         var configuration = NodeConfiguration(address: HostPort(host: "", port: 0), dataDirectory: "")
         apply(to: &configuration)
-        do { try configuration.checkURLs() } catch { throw ValidationError(error.description) }
+        do { try configuration.checkURLs() } catch { try FlagRules.refuse(error.description) }
     }
 
     var flags: [String] {

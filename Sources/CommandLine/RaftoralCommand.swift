@@ -17,7 +17,11 @@ struct RaftoralCommand: ParsableCommand {
             exit(withError: ValidationError(error.description))
         }
         do throws(SettingsFailure) {
-            run(try Invocation(arguments, environment: ProcessInfo.processInfo.environment, root: self))
+            let invocation = try Invocation(arguments, environment: ProcessInfo.processInfo.environment, root: self)
+            if let text = (invocation.mistakes.texts + invocation.unreadableFiles.texts).first {
+                throw SettingsFailure(text)
+            }
+            run(invocation)
         } catch {
             Console.error("Error: \(error.text)")
             exit(withError: ExitCode.validationFailure)
@@ -80,7 +84,7 @@ struct RaftoralCommand: ParsableCommand {
             ServeCommand.self, WorkflowCommand.self, StatusCommand.self, ScheduleCommand.self, BatchCommand.self,
             ActivityCommand.self, QueueCommand.self, DeploymentCommand.self,
             EndpointCommand.self, OperationCommand.self, WebhookCommand.self,
-            LoginCommand.self, LogoutCommand.self,
+            LoginCommand.self, LogoutCommand.self, ConfigCommand.self,
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
             UICommand.self, ArchiveCommand.self,

@@ -4,7 +4,7 @@ import RaftoralBase
 import RaftoralClientCommands
 import RaftoralCluster
 
-struct ServeCommand: ParsableCommand {
+struct ServeCommand: NodeCommand {
     static let configuration = CommandConfiguration(
         commandName: "serve", abstract: "Run a node (this is what raftoral does without a subcommand).")
 
@@ -36,19 +36,19 @@ struct ServeCommand: ParsableCommand {
 
     func validate() throws {
         if bootstrap, !peers.addresses.isEmpty {
-            throw ValidationError("--bootstrap starts a new cluster and --peers joins one: give one of them.")
+            try FlagRules.refuse("--bootstrap starts a new cluster and --peers joins one: give one of them.")
         }
-        if nodeID == 0 { throw ValidationError("--node-id is from 1.") }
+        if nodeID == 0 { try FlagRules.refuse("--node-id is from 1.") }
         if !(1...86_400).contains(discoveryTimeout) {
-            throw ValidationError("--discovery-timeout is from 1 to 86400 seconds.")
+            try FlagRules.refuse("--discovery-timeout is from 1 to 86400 seconds.")
         }
         if repairFromPeers, peers.addresses.isEmpty {
-            throw ValidationError("--repair-from-peers fetches the data from --peers: name some.")
+            try FlagRules.refuse("--repair-from-peers fetches the data from --peers: name some.")
         }
-        if inMemory, node.dataDir != nil { throw ValidationError("--in-memory keeps no data: leave --data-dir out.") }
+        if inMemory, node.dataDir != nil { try FlagRules.refuse("--in-memory keeps no data: leave --data-dir out.") }
     }
 
-    func run() throws {
+    var settings: ServerSettings {
         var settings = node.settings
         settings.isInMemory = inMemory
         if inMemory { settings.configuration.dataDirectory = "/data" }
@@ -57,6 +57,10 @@ struct ServeCommand: ParsableCommand {
         settings.configuration.nodeID = nodeID.map { NodeID($0) }
         settings.configuration.discoveryTimeoutSeconds = discoveryTimeout
         settings.configuration.repairsFromPeers = repairFromPeers
+        return settings
+    }
+
+    func run() throws {
         try ServerProcess.run(settings)
     }
 }

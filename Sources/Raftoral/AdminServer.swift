@@ -1,6 +1,7 @@
 import FoundationEssentials
 import RaftoralArchive
 import RaftoralBase
+import RaftoralCluster
 import RaftoralClusterClient
 import RaftoralNode
 import RaftoralReactor
@@ -17,6 +18,7 @@ public final class AdminServer {
     /// Nil while it starts.
     public var node: Node?
     var standby: Standby?
+    let standbyProblems = NodeProblems()
 
     private let loop: EventLoop
     private let listener: AdminListener
@@ -63,6 +65,7 @@ public final class AdminServer {
         var exposition = Exposition()
         node?.collect(into: &exposition)
         standby?.collect(into: &exposition)
+        standbyProblems.collect(into: &exposition)
         loop.collect(into: &exposition)
         ProcessMetrics.collect(into: &exposition)
         exposition.counter("raftoral_admin_requests_total", "Requests to this listener.", listener.requestCount)

@@ -3,7 +3,7 @@ import RaftoralReactor
 
 extension NodeConfiguration {
     /// Finds at the start what would otherwise fail with the first call to a URL.
-    func prepareOutsideCalls() throws(OutsideFailure) {
+    package func prepareOutsideCalls() throws(OutsideFailure) {
         try checkURLs()
         guard !allowedURLs.isEmpty else { return }
         try CurlClient.load()

@@ -18,7 +18,7 @@ public final class Security {
     private let tls: TLSNetwork?
     private let logger: Logger
     private var current: LoadedSecurity
-    private var lastFailure: String?
+    private var lastFailure: (reason: String, summary: String)?
     private var timer: (any ScheduledTimer)?
     private let log: RateLimitedLogger
     private var isLooking = false
@@ -74,18 +74,7 @@ public final class Security {
         keys = try KeySupply(
             files.jwt, for: access, on: loop, directory: directory, environment: environment, metrics: metrics,
             logger: logger)
-        if files.jwt.audiences.isEmpty {
-            logger.warning(
-                "no --oidc-audience: the node also accepts JWTs of its keys that are meant for other services")
-        }
-        if files.jwt.callsProvider, let url = try? OutsideURL(files.jwt.issuer ?? ""), !url.usesTLS,
-            !Self.isLoopback(url.address)
-        {
-            logger.warning("--oidc-issuer has no TLS: whoever can change its answers can forge any token; use https")
-        }
-        if files.clusterToken == nil, files.peerCertificate == nil {
-            logger.warning("with JWTs, other nodes are refused until all have --cluster-token-file or --peer-tls-cert")
-        }
+        for text in files.warningsAboutJWTs { logger.warning("\(text)") }
     }
 
     /// Looks at the files, and at the keys of the provider.
@@ -94,26 +83,17 @@ public final class Security {
         keys?.hurry()
     }
 
-    private static func isLoopback(_ address: HostPort) -> Bool {
-        address.host == "localhost" || address.host == "::1" || address.host.hasPrefix("127.")
-    }
-
     /// Warns, once, of an address that others reach when nothing protects it.
     public func warnIfOpen(_ address: HostPort) {
-        guard !Self.isLoopback(address), current.tls == nil else { return }
-        let who =
-            current.rules.policy == nil && !files.jwt.isEnabled
-            ? "read and change everything" : "read what is said, tokens included"
-        logger.warning(
-            "no TLS: whoever reaches this address or its network can \(who); see --tls-cert",
-            metadata: ["address": "\(address)"])
+        guard let text = files.warning(aboutServing: address) else { return }
+        logger.warning("\(text)", metadata: ["address": "\(address)"])
     }
 
     /// Makes a failed reload a problem of the node, because a revoked token works until the files are fixed.
     package func report(to problems: NodeProblems) {
         if let provider = keys?.provider { problems.add("keys") { [weak provider] in provider?.problems ?? [] } }
         problems.add("reload") { [weak self] in
-            guard let reason = self?.lastFailure else { return [] }
+            guard let reason = self?.lastFailure?.summary else { return [] }
             return [
                 "its changed security files cannot be used, so the earlier ones stay in force: \(reason). "
                     + "Fix the files; 'raftoral config check' lists all mistakes"
@@ -169,8 +149,8 @@ public final class Security {
         } catch {
             let reason = "\(error)"
             // The same again is no news.
-            guard reason != lastFailure else { return }
-            lastFailure = reason
+            guard reason != lastFailure?.reason else { return }
+            lastFailure = (reason, (error as? SecurityFailure)?.summary ?? reason)
             logger.error(
                 "security files have changed and cannot be used; the earlier ones stay",
                 metadata: ["reason": "\(reason)"])

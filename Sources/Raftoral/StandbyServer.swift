@@ -69,6 +69,7 @@ package final class StandbyServer {
         }
         defer { admin?.close() }
         admin?.standby = standby
+        if let admin { security.report(to: admin.standbyProblems) }
         onListening(admin?.address)
         return try await standby.run()
     }

@@ -26,27 +26,29 @@ public struct JWTSettings: Sendable, Equatable {
     package var isEnabled: Bool { issuer != nil || keySetFile != nil }
     package var callsProvider: Bool { issuer != nil && (keySetFile == nil || clientID != nil) }
 
-    func checkFlags() throws(SecurityFailure) {
-        func require(_ condition: Bool, _ advice: String) throws(SecurityFailure) {
-            guard condition else { throw SecurityFailure(description: advice) }
+    var flagFailures: [SecurityFailure] {
+        var failures: [SecurityFailure] = []
+        func require(_ condition: Bool, _ advice: String) {
+            if !condition { failures.append(SecurityFailure(description: advice)) }
         }
-        try require(isEnabled || self == JWTSettings(), "the flags --oidc-… need --oidc-issuer or --jwks-file")
+        require(isEnabled || self == JWTSettings(), "the flags --oidc-… need --oidc-issuer or --jwks-file")
         let names: [String?] = [issuer, clientID, permissionsClaim, groupsClaim]
-        try require(!names.contains("") && !audiences.contains(""), "a flag --oidc-… is empty: give it a value")
-        try require(
+        require(!names.contains("") && !audiences.contains(""), "a flag --oidc-… is empty: give it a value")
+        require(
             issuer == nil || !audiences.isEmpty,
             "--oidc-issuer needs --oidc-audience, or the node would accept tokens that are meant for other services")
-        try require(clientID == nil || issuer != nil, "--oidc-client-id needs --oidc-issuer")
-        try require(
+        require(clientID == nil || issuer != nil, "--oidc-client-id needs --oidc-issuer")
+        require(
             clientID != nil || (clientSecretFile == nil && scopes.isEmpty),
             "--oidc-client-secret-file and --oidc-scope need --oidc-client-id")
-        guard let issuer, callsProvider else { return }
-        try require(
+        guard let issuer, callsProvider else { return failures }
+        require(
             !issuer.hasSuffix(ProviderDocument.path) && !issuer.contains("?"),
             "--oidc-issuer is the claim iss of tokens: give it without \(ProviderDocument.path), and without a query")
         do throws(OutsideFailure) { _ = try OutsideURL(issuer) } catch {
-            throw SecurityFailure(description: "--oidc-issuer is no usable URL: \(error)")
+            failures.append(SecurityFailure(description: "--oidc-issuer is no usable URL: \(error)"))
         }
+        return failures
     }
 
     func checkCA(on disk: any Disk) throws(SecurityFailure) {

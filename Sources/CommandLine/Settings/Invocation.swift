@@ -20,6 +20,10 @@ struct Invocation {
     /// What the user has typed, without `--config FILE`.
     private(set) var given: [String]
     private(set) var warnings: [String] = []
+    /// A command must not run with any of these.
+    private(set) var mistakes = SettingsMistakes()
+    private(set) var unreadableFiles = SettingsMistakes()
+    private(set) var settingsFile: String?
     /// The settings that count, by the name of their flag.
     private var used: [(name: String, source: String)] = []
     private var added: [String] = []
@@ -30,13 +34,19 @@ struct Invocation {
         self.given = given
         let variables = SettingsEnvironment(environment)
         let file = try takeConfigFlag().map { ($0, "--config") } ?? variables.file.map { ($0, "RAFTORAL_CONFIG") }
+        settingsFile = file?.0
+        // `config check` reads the settings itself, as those of a node.
+        if self.given.starts(with: ["config", "check"]) {
+            (added, self.depth) = (file?.1 == "--config" ? ["--config=\(settingsFile ?? "")"] : [], 2)
+            return
+        }
         let hasSettings =
             file != nil || environment.keys.contains { $0.hasPrefix("RAFTORAL_") || $0.hasPrefix("TEMPORAL_") }
         guard hasSettings, let (type, depth) = leafCommand(of: root) else { return }
 
         let command = try CommandDescription(type)
         var fromFile: [Setting] = []
-        if let (path, source) = file { fromFile = try SettingsFile.read(path, namedBy: source) }
+        if let (path, source) = file { fromFile = try SettingsFile.read(path, namedBy: source, &mistakes) }
         try checkNames(variables: variables.settings, lines: fromFile, command, root)
 
         var settings = try applicable(variables.settings, to: command)
@@ -44,7 +54,9 @@ struct Invocation {
             let hasToken = isGiven("token-file", command) || settings.contains { $0.name == "token-file" }
             settings += try variables.temporalSettings(hasToken: hasToken) { warnings.append($0) }
         }
-        for setting in try settings + applicable(fromFile, to: command) { try add(setting, to: command) }
+        for setting in try settings + applicable(fromFile, to: command) {
+            do throws(SettingsFailure) { try add(setting, to: command) } catch { mistakes.add(error) }
+        }
         self.depth = depth
     }
 
@@ -61,6 +73,8 @@ struct Invocation {
         let named = used.filter { words.contains("--\($0.name)") }
         return (named.isEmpty ? used : named).map { "--\($0.name) is set by \($0.source).".escapingControls() }
     }
+
+    func source(of name: String) -> String? { used.first { $0.name == name }?.source }
 
     /// Those before `--`, after which all are values.
     private var options: ArraySlice<String> { given.prefix { $0 != "--" } }
@@ -97,16 +111,22 @@ struct Invocation {
     private mutating func checkNames(
         variables: [Setting], lines: [Setting], _ command: CommandDescription, _ root: any ParsableCommand.Type
     ) throws(SettingsFailure) {
-        if let line = lines.first(where: { Self.oneTimeFlags.contains($0.name) }) {
-            throw SettingsFailure("\(line.source): '\(line.name)' is for one command. Give it as --\(line.name).")
-        }
         var names = SettingNames(running: command, root: root)
-        for line in lines { try names.check(line: line) }
         for variable in variables {
             if let warning = try names.warning(aboutVariable: variable) { warnings.append(warning) }
         }
-        for line in lines where command.isNode && command.flag(line.name) == nil && (line.scope ?? .serve) == .serve {
-            warnings.append("\(line.source): a node has no setting '\(line.name)'. Is it for [client] or [dev]?")
+        for line in lines where !mistakes.isFull {
+            do throws(SettingsFailure) {
+                guard !Self.oneTimeFlags.contains(line.name) else {
+                    throw SettingsFailure(
+                        "\(line.source): '\(line.name)' is for one command. Give it as --\(line.name).")
+                }
+                try names.check(line: line)
+                guard command.isNode, command.flag(line.name) == nil, (line.scope ?? .serve) == .serve else { continue }
+                warnings.append("\(line.source): a node has no setting '\(line.name)'. Is it for [client] or [dev]?")
+            } catch {
+                mistakes.add(error)
+            }
         }
     }
 
@@ -153,7 +173,7 @@ struct Invocation {
         used.append((name, setting.source))
         let text = setting.values.joined(separator: ",")
         if flag.takesValue {
-            try requireFile(setting, name)
+            requireFile(setting, name)
             let items =
                 Self.freeTextFlags.contains(name)
                 ? setting.values : text.split(separator: ",").map { String($0.trimmed) }
@@ -170,11 +190,11 @@ struct Invocation {
     }
 
     /// The command would name only the path, not who has set it.
-    private func requireFile(_ setting: Setting, _ name: String) throws(SettingsFailure) {
+    private mutating func requireFile(_ setting: Setting, _ name: String) {
         guard ["-file", "tls-cert", "tls-key", "tls-ca"].contains(where: name.hasSuffix) else { return }
         for path in setting.values where path != "-" && !VariableFile.isOne(path) && access(path, R_OK) != 0 {
             let reason = String(cString: strerror(errno))
-            throw SettingsFailure("\(setting.source): cannot read \(path) for --\(name): \(reason).")
+            unreadableFiles.add(SettingsFailure("\(setting.source): cannot read \(path) for --\(name): \(reason)."))
         }
     }
 }

@@ -31,6 +31,18 @@ struct Setting {
     }
 }
 
+/// Lets the reading of settings continue after a wrong one.
+struct SettingsMistakes {
+    /// The mistakes in settings after which the rest is not read.
+    static let settingsMistakeCountMax = 100
+
+    private(set) var texts: [String] = []
+
+    var isFull: Bool { texts.count >= Self.settingsMistakeCountMax }
+
+    mutating func add(_ failure: SettingsFailure) { texts.append(failure.text) }
+}
+
 /// Names the source of the wrong setting.
 struct SettingsFailure: Error {
     let text: String

@@ -4,43 +4,56 @@ import RaftoralReactor
 
 /// A configuration file: lines of `NAME = VALUE`, below `[serve]`, `[dev]`, `[client]` or no heading.
 enum SettingsFile {
-    static func read(_ path: String, namedBy source: String) throws(SettingsFailure) -> [Setting] {
-        let text: String
+    static func read(_ path: String, namedBy source: String, _ mistakes: inout SettingsMistakes) throws(SettingsFailure)
+        -> [Setting]
+    {
+        settings(in: try text(of: path, namedBy: source), of: path, &mistakes)
+    }
+
+    static func text(of path: String, namedBy source: String) throws(SettingsFailure) -> String {
         do {
             let bytes = try FileDisk().contents(of: path, byteCountMax: SecurityFiles.fileByteCountMax)
-            text = try SavedText(decoding: bytes).text
+            return try SavedText(decoding: bytes).text
         } catch let error as SavedText.Malformed {
             throw SettingsFailure("\(path): \(error).")
         } catch {
             throw SettingsFailure("\(source): \(error).")
         }
-        return try settings(in: text, of: path)
     }
 
-    private static func settings(in text: String, of path: String) throws(SettingsFailure) -> [Setting] {
+    private static func settings(in text: String, of path: String, _ mistakes: inout SettingsMistakes) -> [Setting] {
         var settings: [Setting] = []
         var sources: [Setting.Scope?: [String: String]] = [:]
         var scope: Setting.Scope?
         for (index, whole) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
             let (line, source) = (whole.trimmed, "\(path), line \(index + 1)")
-            guard let first = line.first, first != "#" else { continue }
-            if first == "[" {
-                scope = try heading(line, source)
-                continue
+            guard let first = line.first, first != "#", !mistakes.isFull else { continue }
+            do throws(SettingsFailure) {
+                if first == "[" {
+                    scope = try heading(line, source)
+                    continue
+                }
+                let (name, rest) = try split(line, source)
+                if let earlier = sources[scope, default: [:]].updateValue(source, forKey: name) {
+                    throw SettingsFailure("\(source): '\(name)' is set already, by \(earlier). Remove one of them.")
+                }
+                settings.append(Setting(name: name, values: try values(in: rest, source), scope: scope, source: source))
+            } catch {
+                mistakes.add(error)
             }
-            let word = line.prefix { $0 != "=" && $0 != ":" && !$0.isWhitespace }
-            let rest = line.dropFirst(word.count).trimmed
-            guard !word.isEmpty, rest.first == "=" || rest.first == ":" else {
-                throw SettingsFailure("\(source): write NAME = VALUE, such as memory = 2GiB or in-memory = true.")
-            }
-            let name = Setting.name(word.trimmingPrefix("--").trimmingPrefix("RAFTORAL_"))
-            if let earlier = sources[scope, default: [:]].updateValue(source, forKey: name) {
-                throw SettingsFailure("\(source): '\(name)' is set already, by \(earlier). Remove one of them.")
-            }
-            let values = try values(in: rest.dropFirst().trimmed, source)
-            settings.append(Setting(name: name, values: values, scope: scope, source: source))
         }
         return settings
+    }
+
+    private static func split(_ line: Substring, _ source: String) throws(SettingsFailure) -> (
+        name: String, rest: Substring
+    ) {
+        let word = line.prefix { $0 != "=" && $0 != ":" && !$0.isWhitespace }
+        let rest = line.dropFirst(word.count).trimmed
+        guard !word.isEmpty, rest.first == "=" || rest.first == ":" else {
+            throw SettingsFailure("\(source): write NAME = VALUE, such as memory = 2GiB or in-memory = true.")
+        }
+        return (Setting.name(word.trimmingPrefix("--").trimmingPrefix("RAFTORAL_")), rest.dropFirst().trimmed)
     }
 
     private static func heading(_ line: Substring, _ source: String) throws(SettingsFailure) -> Setting.Scope {

@@ -10,7 +10,7 @@ struct StandbyCommand: ParsableCommand {
               raftoral standby promote --archive LOCATION --archive-key-file FILE --data-dir DIR
             """, subcommands: [Follow.self, Promote.self], defaultSubcommand: Follow.self)
 
-    struct Follow: ParsableCommand {
+    struct Follow: NodeCommand {
         static let configuration = CommandConfiguration(
             commandName: "follow", abstract: "Run a standby. After its promotion the same command runs the node.")
 
@@ -19,16 +19,20 @@ struct StandbyCommand: ParsableCommand {
 
         func validate() throws {
             if node.archiving.archive == nil {
-                throw ValidationError("A standby follows an archive: give the cluster's --archive.")
+                try FlagRules.refuse("A standby follows an archive: give the cluster's --archive.")
             }
             if node.address.port == 0 {
-                throw ValidationError("A seal names a standby by its --address: give a port other than 0.")
+                try FlagRules.refuse("A seal names a standby by its --address: give a port other than 0.")
             }
         }
 
-        func run() throws {
+        var settings: ServerSettings {
             var settings = node.settings
             settings.standby = standby
+            return settings
+        }
+
+        func run() throws {
             try ServerProcess.run(settings)
         }
     }

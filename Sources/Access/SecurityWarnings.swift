@@ -1,0 +1,29 @@
+import RaftoralBase
+
+// A node starts with these settings, but they are rarely meant.
+extension SecurityFiles {
+    package func warning(aboutServing address: HostPort) -> String? {
+        guard !Self.isLoopback(address), tlsCertificate == nil else { return nil }
+        let what = access == nil && !jwt.isEnabled ? "read and change everything" : "read what is said, tokens included"
+        return "no TLS: whoever reaches this address or its network can \(what); see --tls-cert"
+    }
+
+    package var warningsAboutJWTs: [String] {
+        guard jwt.isEnabled else { return [] }
+        var texts: [String] = []
+        if jwt.audiences.isEmpty {
+            texts.append("no --oidc-audience: the node also accepts JWTs of its keys that are meant for other services")
+        }
+        if jwt.callsProvider, let url = try? OutsideURL(jwt.issuer ?? ""), !url.usesTLS, !Self.isLoopback(url.address) {
+            texts.append("--oidc-issuer has no TLS: whoever can change its answers can forge any token; use https")
+        }
+        if clusterToken == nil, peerCertificate == nil {
+            texts.append("with JWTs, other nodes are refused until all have --cluster-token-file or --peer-tls-cert")
+        }
+        return texts
+    }
+
+    private static func isLoopback(_ address: HostPort) -> Bool {
+        address.host == "localhost" || address.host == "::1" || address.host.hasPrefix("127.")
+    }
+}

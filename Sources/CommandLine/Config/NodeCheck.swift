@@ -1,0 +1,69 @@
+import Glibc
+import Raftoral
+import RaftoralAccess
+import RaftoralArchive
+import RaftoralBase
+import RaftoralCluster
+import RaftoralObjectStores
+import RaftoralReactor
+import RaftoralStorage
+
+// The steps of a start that need no port, no other machine and no write.
+extension ConfigFindings {
+    mutating func check(_ node: NodeFlags) {
+        let (configuration, security) = (node.settings.configuration, node.settings.security)
+        let paths = [node.settingsFile] + security.paths + [configuration.urlCAFile, node.archiveKeyFile]
+        for case let path? in paths where !files.contains(path) { files.append(path) }
+
+        let reading = SecurityReading(security, from: FileDisk())
+        for failure in (scope == .node ? reading.flagFailures : []) + reading.fileFailures { addMistake("\(failure)") }
+        checkCertificates(of: reading, node)
+        for name in reading.expiredTokens(atMilliseconds: Int64(time(nil)) * 1_000) {
+            warn("\(security.access ?? ""): the token of \(name) has expired. Remove its line, or issue a new one")
+        }
+        attempt { _ = try ArchiveKeys(file: node.archiveKeyFile, acceptsPlain: true, disk: FileDisk()) }
+        guard scope == .node else { return }
+
+        attempt { try configuration.limits.validate() }
+        attempt { try configuration.prepareOutsideCalls() }
+        if let location = configuration.archive?.location, !location.isEmpty {
+            attempt {
+                let loop = try EventLoop()
+                defer { loop.close() }
+                do { _ = try ObjectStores.open(location, on: loop) } catch {
+                    throw ArchiveError.refused("Cannot use --archive: \(error)")
+                }
+            }
+        }
+        if node.hasAddress { checkPlaces(of: node.settings) }
+    }
+
+    /// The check may run as another user or on another machine than the node, so paths give only warnings.
+    private mutating func checkPlaces(of settings: ServerSettings) {
+        let configuration = settings.configuration
+        let addresses = [configuration.address, configuration.clientAddress].compactMap { $0 }
+        if let admin = settings.adminAddress, admin.port != 0, addresses.contains(admin) {
+            addMistake("--admin-address \(admin) is another address of the node: give it a port of its own")
+        }
+        for address in addresses {
+            if let text = settings.security.warning(aboutServing: address) { warn("\(address): \(text)") }
+        }
+        for text in settings.security.warningsAboutJWTs { warn(text) }
+        if let path = configuration.auditLog, path != "-" {
+            checkWritable(access(path, F_OK) == 0 ? path : parentDirectory(of: path), for: "--audit-log")
+        }
+        let findsCluster = configuration.bootstrap || !configuration.peers.isEmpty || settings.standby != nil
+        if !findsCluster, settings.isInMemory || access(configuration.dataDirectory + "/identity", F_OK) != 0 {
+            warn("the data directory has no node yet, so the start needs --peers or --bootstrap")
+        }
+        guard !settings.isInMemory else { return }
+        var path = configuration.dataDirectory
+        while access(path, F_OK) != 0, parentDirectory(of: path) != path { path = parentDirectory(of: path) }
+        checkWritable(path.hasSuffix("/") ? path : path + "/", for: "--data-dir")
+    }
+
+    private mutating func checkWritable(_ path: String, for flag: String) {
+        guard access(path, W_OK) != 0 else { return }
+        warn("\(flag): this user cannot write to \(path): \(String(cString: strerror(errno)))")
+    }
+}

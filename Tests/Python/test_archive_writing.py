@@ -146,6 +146,50 @@ def test_an_image_that_has_lost_a_part_is_replaced(processes, archive):
     wait_for("a second image", lambda: len(list(archive.folder.glob("*/1/image/*/manifest"))) == 2)
 
 
+def test_a_leader_that_alone_has_lost_the_folder_hands_over(processes, archive, tmp_path):
+    archive.folder.mkdir()
+    mounts = {}
+    for name in "abc":
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "mount").symlink_to(archive.folder)
+        start = ("--peers", next(iter(mounts)).address) if mounts else ("--bootstrap",)
+        node = processes.node(*start, *archive.flags, "--archive", "mount", prefix=("env", "-C", name)).wait_until_running()
+        mounts[node] = tmp_path / name / "mount"
+    wait_until_archived(node)
+    leader, _ = leader_and_followers(list(mounts))
+    mounts[leader].unlink()
+    put(leader, b"without the mount")
+    wait_until_archived(leader)
+    assert b"without the mount" in archive.entries_without_gap()
+
+
+def test_prune_deletes_failed_uploads_but_not_the_newest(processes, archive):
+    (node,) = processes.cluster(1, *archive.flags)
+    wait_until_archived(node)
+    node.end()
+    (whole,) = archive.folder.glob("*/1/image/*")
+    failed, newest = (whole.with_name(f"{index:020}-{1:020}-{1:020}") for index in (1000, 1001))
+    for folder in (failed, newest):
+        folder.mkdir()
+        (folder / "0").touch()
+    assert processes.run("archive", "prune", "--archive-keep", "1d", *archive.flags[:4])[0] == 0
+    left = [sorted(path.name for path in folder.iterdir()) for folder in (whole, failed, newest)]
+    assert left == [["0", "claim", "manifest"], ["claim"], ["0"]]
+    listed = json.loads(processes.run("archive", "list", "--output", "json", *archive.flags[:4])[1])
+    assert listed["imageByteCount"] == len(read_object(whole / "0").body) and listed["readSeconds"] >= 1
+
+
+def test_the_time_of_the_last_backup_survives_a_restart(processes, tmp_path):
+    node = processes.node("--bootstrap", "--data-dir", "data").wait_until_running()
+    assert processes.run("backup", "--address", node.address, "--out", "backup")[0] == 0
+    made = status(processes, node)["backupMilliseconds"]
+    for expected in (made, None):
+        node.end()
+        node = processes.node("--data-dir", "data", port=node.port).wait_until_running()
+        wait_for("the status has it", lambda node=node, expected=expected: status(processes, node).get("backupMilliseconds") == expected)
+        (tmp_path / "data/last-backup").write_bytes(bytes(5000))
+
+
 def test_a_member_restarts_although_the_store_refuses_it(processes, archive):
     (node,) = processes.cluster(1, *archive.flags)
     node.end()

@@ -21,9 +21,10 @@ RELEASE = --static-swift-stdlib -debug-info-format $(DEBUG_INFO) $(UNCHECKED) --
 # No workflow passes through these folders of Sources, so only the program that is distributed waits for their optimization.
 UNOPTIMIZED ?= Generated/OperatorMessages ClientCommands
 dist simulate simulate-speed: UNOPTIMIZED =
-# These folders are compiled last, one after the other, and a plain workflow spends under 1 % of its instructions in them. A
-# cluster to try things does not wait for their optimization, unless `make build` has done it.
-LAST_FOLDERS = Features Legacy Web Audit Archive ObjectStores Node Raftoral CommandLine
+# These folders are compiled last, mostly one after the other. A cluster to try things does not wait for their optimization,
+# unless `make build` has done it.
+LAST_FOLDERS = Generated/TemporalMessages Generated/EngineMessages Cluster Engine Workflows Features Legacy Web Archive ObjectStores \
+	Audit Node Raftoral CommandLine
 TRIAL_BUILD = $(MAKE) --no-print-directory program UNOPTIMIZED='$(UNOPTIMIZED) $(if $(wildcard .build/optimized),,$(LAST_FOLDERS))'
 SWIFT_BUILD = env RAFTORAL_UNOPTIMIZED='$(if $(filter release,$(CONFIGURATION)),$(UNOPTIMIZED))' \
 	scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))
@@ -54,6 +55,7 @@ cluster: ## run NODES local nodes, workflows on them, and show their status
 	@PIP_RETRIES=0 PIP_TIMEOUT=5 nice -n 19 scripts/venv.sh Examples >/dev/null 2>&1 &
 	@$(TRIAL_BUILD)
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh start $(NODES) $(PORT)
+	@$(if $(PROGRAMS)$(RAFTORAL)$(wildcard .build/optimized),,echo "This first build is only partly optimized. Run 'make build' before you measure or deploy it.")
 
 cluster-stop: ## stop the local cluster and delete its data
 	@scripts/cluster.sh stop

@@ -90,6 +90,7 @@ package struct CommandSummary {
         case .advanceSchedule(let command): concerns(command.scheduleID)
         case .configureQueue(let command): concerns(command.request.taskQueue)
         case .endBatch(let command): concerns(command.jobID)
+        case .limitNamespace: concerns(namespace)
         case .registerNamespace(let command):
             concerns(command.record.name)
             namespace = target

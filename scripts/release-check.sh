@@ -29,6 +29,11 @@ simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed; }
 models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make crash; }
 churn() { make churn; }
+equal() {
+    local python
+    make simulate COUNT="${COUNT:-1000}" EQUAL=1 && make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_EQUAL_STARTS=100 RAFTORAL_EQUAL_LOSSES=10 "$python" -m pytest -q Tests/Python/test_equal_nodes.py
+}
 temporal() { make kills-temporal && make kills-deploy && make polls-temporal && make kills-orders; }
 # Each run has another seed.
 everything() { make everything && make everything && make everything; }
@@ -77,7 +82,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn temporal everything promotion failover ui seaweedfs jwt bounds address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover ui seaweedfs jwt bounds address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

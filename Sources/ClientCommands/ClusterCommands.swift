@@ -54,7 +54,10 @@ package enum ClusterCommands {
         ) async -> ClusterStatusResponse? {
             if member.nodeID == asked.nodeID { return asked }
             guard let address = HostPort(member.address) else { return nil }
-            return try? await client.call(ClusterStatusRequest(), at: address, timeout: min(2, client.options.timeout))
+            let own = try? await client.call(
+                ClusterStatusRequest(), at: address, timeout: min(2, client.options.timeout))
+            // Another node may have taken the address.
+            return own?.nodeID == member.nodeID && own?.clusterID == asked.clusterID ? own : nil
         }
 
         private func row(
@@ -71,7 +74,8 @@ package enum ClusterCommands {
             return [
                 "\(member.nodeID)", member.address, "\(group.groupID)",
                 mine.map { $0.role.title } ?? "no answer",
-                replica.map { $0.isVoter ? "voter" : "learner" } ?? "joining", contact,
+                replica.map { $0.isVoter ? "voter" : member.isNonVoter ? "non-voter" : "learner" } ?? "joining",
+                contact,
                 mine.map { "\($0.term)" } ?? "-",
                 mine.map { "\($0.appliedIndex)" } ?? "-", mine?.appliedDigest ?? "-",
             ]

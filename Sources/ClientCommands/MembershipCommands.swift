@@ -20,7 +20,9 @@ extension ClusterCommands {
             let groups = asked.groups.map(\.groupID)
             let rows = asked.members.map { member in
                 ["\(member.nodeID)", member.address, member.protocolLevel == 0 ? "-" : "\(member.protocolLevel)"]
-                    + groups.map { part(of: member.nodeID, in: leaders[$0]) ?? "joining" }
+                    + groups.map {
+                        part(of: member.nodeID, in: leaders[$0], isNonVoter: member.isNonVoter) ?? "joining"
+                    }
             }
             // Removed, and still counted by a group that cannot do without them.
             let leaving = Set(leaders.values.flatMap(\.status.replicas).map(\.nodeID)).subtracting(
@@ -39,12 +41,12 @@ extension ClusterCommands {
         }
 
         /// Nil when it has none.
-        private func part(of node: NodeID, in found: GroupView?) -> String? {
+        private func part(of node: NodeID, in found: GroupView?, isNonVoter: Bool = false) -> String? {
             guard let found else { return "no leader" }
             let view = found.status
             guard let replica = view.replicas.first(where: { $0.nodeID == node }) else { return nil }
             if view.leaderNodeID == node { return "leader" }
-            let part = replica.isVoter ? "voter" : "learner"
+            let part = replica.isVoter ? "voter" : isNonVoter ? "non-voter" : "learner"
             // What follows is known to the leader only.
             guard found.isLeaders else { return part }
             if !replica.isRecentlyActive { return "\(part), silent" }

@@ -129,7 +129,7 @@ private struct StatusView: Encodable {
     struct Node: Encodable {
         var nodeID: UInt64
         var address, version: String
-        var answers, isVoter, isLeader: Bool
+        var answers, isVoter, isLeader, isNonVoter: Bool
     }
 
     var health, verdict, clusterHealth, clusterVerdict: String
@@ -151,7 +151,7 @@ private struct StatusView: Encodable {
         nodes = overview.cluster.nodes.map {
             Node(
                 nodeID: $0.nodeID.rawValue, address: $0.address, version: $0.version, answers: $0.answers,
-                isVoter: $0.isVoter, isLeader: $0.isLeader)
+                isVoter: $0.isVoter, isLeader: $0.isLeader, isNonVoter: $0.isNonVoter)
         }
         (runningCount, stuckCount, learnsAboutWorkers) = (
             overview.runningCount, overview.stuckCount, overview.learnsAboutWorkers

@@ -184,12 +184,17 @@ public final class Cluster {
     private func registerServices() {
         let budget = SnapshotBudget(
             byteCountMax: UInt64(node.limits.node.snapshotPartByteCount), snapshotCountMax: UInt64(groups.count))
-        RaftService(node: node, admission: admission, mailbox: mailbox, snapshotBudget: budget, propose: onCommand)
-            .register(on: router)
+        RaftService(
+            node: node, admission: admission, mailbox: mailbox,
+            bootstrapGuard: BootstrapGuard(node: node, membership: peers.membership), snapshotBudget: budget,
+            propose: onCommand
+        )
+        .register(on: router)
         router.serve { [snapshotSender] call, request in snapshotSender.read(request) { call.complete($0) } }
         router.serve { [snapshotSender] call, request in call.complete(snapshotSender.offer(request)) }
         stores.verifier.register(on: router, localGroup)
         operators.register(on: router)
+        router.serve(MeetService(cluster: operators, readiness: readiness).meet)
         backups.register(on: router)
         fenceKeeper.register(on: router)
         health.register(on: router)

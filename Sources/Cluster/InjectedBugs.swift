@@ -72,6 +72,28 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let forgetsSkippedTimes = NodeInjectedBugs(rawValue: 1 << 23)
     /// A full disk also refuses the commands that would free space.
     public static let neverUsesReserve = NodeInjectedBugs(rawValue: 1 << 24)
+    /// An empty node founds a cluster as soon as its peers have answered as empty.
+    public static let foundsWithoutPromises = NodeInjectedBugs(rawValue: 1 << 36)
+    /// A founder's promise ends with its process.
+    public static let forgetsPromise = NodeInjectedBugs(rawValue: 1 << 37)
+    /// A founder promises a roster that shares no majority with its earlier ones.
+    public static let promisesAnyRoster = NodeInjectedBugs(rawValue: 1 << 38)
+    /// A founder enters a cluster on the word of a node that its later rosters lack.
+    public static let followsAnyFounder = NodeInjectedBugs(rawValue: 1 << 39)
+    /// A founder keeps waiting for one that has lost its disk.
+    public static let keepsFirstPromise = NodeInjectedBugs(rawValue: 1 << 40)
+    /// The empty nodes that answer found a cluster, however few they are.
+    public static let foundsWithAnyPeers = NodeInjectedBugs(rawValue: 1 << 41)
+    /// A node that returns with an empty disk votes beside its former self.
+    public static let promotesBesideFormer = NodeInjectedBugs(rawValue: 1 << 42)
+    /// `--non-voter` has no effect.
+    public static let promotesNonVoters = NodeInjectedBugs(rawValue: 1 << 43)
+    /// A first node ignores that members of a cluster call it.
+    public static let ignoresCallingMembers = NodeInjectedBugs(rawValue: 1 << 44)
+    /// A second cluster that was stopped serves again after a restart.
+    public static let forgetsClaim = NodeInjectedBugs(rawValue: 1 << 45)
+    /// A node accepts the streams that are meant for the former holder of its address.
+    public static let takesStreamsOfFormer = NodeInjectedBugs(rawValue: 1 << 46)
     /// A lease counts from when the node hears that any entry is archived, however old that is (`NO_OWN_CLOCK`).
     public static let leasesByArchivedIndex = NodeInjectedBugs(rawValue: 1 << 57)
     /// Answers and tasks leave without a lease (`NO_ACK_CHECK`).

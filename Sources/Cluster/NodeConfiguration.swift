@@ -17,6 +17,14 @@ public struct NodeConfiguration: Sendable {
     public var nodeID: NodeID?
     /// Start a new cluster when the data directory holds none.
     public var bootstrap: Bool
+    /// The number of first members, from 1 to 5, which lets all nodes have the same configuration. With an empty data directory, the
+    /// node joins the cluster of `peers`, or founds it with them if they are exactly so many and all empty. Its start waits for
+    /// that until the task is cancelled. The data of a member that the cluster has removed is deleted, and the node joins again.
+    public var bootstrapExpect: Int?
+    /// The node has all data and serves clients, but never votes or leads.
+    public var isNonVoter = false
+    /// Called on the loop before an empty node agrees to found a cluster. A text says why it must wait.
+    package var obstacleToFounding: (@Sendable () async -> String?)?
     /// The nodes to ask when joining.
     public var peers: [HostPort]
     /// A directory of this node alone.
@@ -78,6 +86,25 @@ public struct NodeConfiguration: Sendable {
         self.discoveryTimeoutSeconds = discoveryTimeoutSeconds
         self.hostName = hostName
         self.limits = limits
+    }
+
+    /// The highest value of `--bootstrap-expect`.
+    package static let founderCountMax = 5
+
+    /// Says which of the settings for finding a cluster contradict each other.
+    package var membershipProblem: String? {
+        if bootstrap, isNonVoter {
+            return "The first node of a cluster votes: give --non-voter with --peers, not --bootstrap."
+        }
+        guard let count = bootstrapExpect else { return nil }
+        let countMax = min(Self.founderCountMax, limits.node.voterCountMax)
+        if count < 1 || count > countMax {
+            return "--bootstrap-expect is from 1 to \(countMax). Further nodes join the first ones."
+        }
+        if bootstrap { return "--bootstrap-expect takes the place of --bootstrap: give one of them." }
+        if nodeID != nil { return "With --bootstrap-expect the cluster assigns the ids: leave --node-id out." }
+        return peers.isEmpty
+            ? "--bootstrap-expect needs --peers: the addresses of all first members, or one name for them." : nil
     }
 
     package func checkURLs() throws(OutsideFailure) {

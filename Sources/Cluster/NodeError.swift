@@ -34,6 +34,13 @@ public enum NodeError: Error, Sendable {
 }
 
 extension NodeError {
+    /// A refusal with remedies of its own. It is no new case, because programs switch over the released ones.
+    static func explained(_ problem: String, remedies: [String]) -> NodeError {
+        .joinRefused(reason: ([problem] + remedies).joined(separator: remedyMark))
+    }
+
+    private static let remedyMark = "\n  • "
+
     var firstLine: String { String(description.prefix { $0 != "\n" }) }
 
     /// What the data directory holds is not all that was written there, and can be fetched again under a new id.
@@ -65,6 +72,7 @@ extension NodeError: CustomStringConvertible {
               • Or choose another --node-id.
               • To restart the node that has this id, start it with its old --data-dir.
             """
+        case .joinRefused(let reason) where reason.contains(Self.remedyMark): reason
         case .joinRefused(let reason):
             """
             The cluster did not let this node join: \(reason)

@@ -18,11 +18,14 @@ public protocol NodeObserver: AnyObject, Sendable {
     func promotes(_ node: NodeID, in group: GroupID, firstIndex: LogIndex)
     /// The node has passed the lease check, and now sends an answer or a task, or begins a step or an outgoing call.
     func passedLeaseCheck(node: NodeID)
+    /// An empty node has made a promise durable.
+    func promisedToFound()
 }
 
 @_spi(Simulation)
 extension NodeObserver {
     public func passedLeaseCheck(node: NodeID) {}
+    public func promisedToFound() {}
 }
 
 extension RaftGroup {

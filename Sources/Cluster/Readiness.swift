@@ -57,6 +57,10 @@ final class Readiness {
         if node.phase != .running { return ["the node is shutting down"] }
         if reconciler.isRemoved { return ["the node was removed from the cluster"] }
         var reasons = groups.compactMap(reason)
+        // Whoever replaces one disk after the other waits for readiness.
+        if let former = reconciler.replacements.awaitedPredecessor {
+            reasons.append("the node has not replaced node \(former) yet")
+        }
         if isLeftBehind || write.ticks >= stalledTicks, let problem = disk.problem(node.clock.now) {
             reasons.append(problem)
         }

@@ -9,6 +9,10 @@ public struct ClusterView: Encodable {
         var protocolLevel: UInt32
         /// Nil when its disk is in order.
         var diskProblem: String?
+        /// Nil unless it runs with `--non-voter`.
+        var nonVoter: Bool?
+        /// The node that has joined at its address, and replaces it.
+        var successorNodeID: UInt64?
     }
 
     struct Replica: Encodable {
@@ -49,7 +53,8 @@ public struct ClusterView: Encodable {
         members = status.members.map {
             Member(
                 nodeID: $0.nodeID.rawValue, address: $0.address, protocolLevel: $0.protocolLevel,
-                diskProblem: $0.diskProblem.isEmpty ? nil : $0.diskProblem)
+                diskProblem: $0.diskProblem.isEmpty ? nil : $0.diskProblem, nonVoter: $0.isNonVoter ? true : nil,
+                successorNodeID: $0.successorNodeID == .none ? nil : $0.successorNodeID.rawValue)
         }
         groups = status.groups.map { group in
             Group(

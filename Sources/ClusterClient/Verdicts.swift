@@ -37,7 +37,15 @@ extension ClusterStatusResponse {
             ]
             return report
         }
-        report.notes = silent.map { "Bring back \(names([$0])), or replace it: 'raftoral cluster replace'." }
+        report.notes = silent.map { lost in
+            guard let new = members.last(where: { $0.address == lost.address && answering.contains($0.nodeID) }) else {
+                return "Bring back \(names([lost])), or replace it: 'raftoral cluster replace'."
+            }
+            let fact = "Node \(new.nodeID) has taken the address of node \(lost.nodeID)"
+            return lost.successorNodeID != .none && (lost.isNonVoter || !new.isNonVoter)
+                ? "\(fact), and replaces it once it has caught up."
+                : "\(fact). If that one is lost, run 'raftoral cluster replace \(lost.nodeID) \(new.nodeID)'."
+        }
         guard hasLeader else {
             report.verdict = "\(answer), but there is no leader, and no workflow advances."
             report.notes.append("An election takes a moment. If this lasts, check that the nodes reach each other.")

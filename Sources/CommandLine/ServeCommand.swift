@@ -12,6 +12,17 @@ struct ServeCommand: NodeCommand {
     var bootstrap = false
 
     @Option(
+        help: ArgumentHelp(
+            """
+            The number of first members, which --peers names. Give every node the same flags: an empty node joins their \
+            cluster, or founds it with them if all are empty.
+            """, valueName: "count"))
+    var bootstrapExpect: Int?
+
+    @Flag(help: "Keep all data and serve clients, but never vote or lead.")
+    var nonVoter = false
+
+    @Option(
         name: .shortAndLong, help: "Addresses of nodes of the cluster to join, separated by commas.",
         transform: PeerList.argument)
     var peers: PeerList = PeerList(addresses: [])
@@ -22,7 +33,7 @@ struct ServeCommand: NodeCommand {
     @Flag(help: "Keep everything in memory: nothing survives the end of the process.")
     var inMemory = false
 
-    @Option(help: "Seconds to keep asking --peers before giving up.")
+    @Option(help: "Seconds to keep asking --peers before giving up. With --bootstrap-expect a node never gives up.")
     var discoveryTimeout: UInt64 = 30
 
     @Flag(
@@ -34,7 +45,18 @@ struct ServeCommand: NodeCommand {
 
     @OptionGroup var node: NodeOptions
 
+    private func setMembership(in configuration: inout NodeConfiguration) {
+        configuration.bootstrap = bootstrap
+        configuration.bootstrapExpect = bootstrapExpect
+        configuration.isNonVoter = nonVoter
+        configuration.peers = peers.addresses
+        configuration.nodeID = nodeID.map { NodeID($0) }
+    }
+
     func validate() throws {
+        var membership = NodeConfiguration(address: HostPort(host: "", port: 0), dataDirectory: "")
+        setMembership(in: &membership)
+        if let problem = membership.membershipProblem { try FlagRules.refuse(problem) }
         if bootstrap, !peers.addresses.isEmpty {
             try FlagRules.refuse("--bootstrap starts a new cluster and --peers joins one: give one of them.")
         }
@@ -52,9 +74,7 @@ struct ServeCommand: NodeCommand {
         var settings = node.settings
         settings.isInMemory = inMemory
         if inMemory { settings.configuration.dataDirectory = "/data" }
-        settings.configuration.bootstrap = bootstrap
-        settings.configuration.peers = peers.addresses
-        settings.configuration.nodeID = nodeID.map { NodeID($0) }
+        setMembership(in: &settings.configuration)
         settings.configuration.discoveryTimeoutSeconds = discoveryTimeout
         settings.configuration.repairsFromPeers = repairFromPeers
         return settings

@@ -40,6 +40,18 @@ final class ArchiveSetup {
 
     func start(in cluster: Cluster) { Archiver.start(in: cluster, store: store, keys: keys, isProbed: isProbed) }
 
+    /// Empty nodes whose archive has a cluster have lost all their disks, and must not hide that behind a new cluster.
+    func obstacleToFounding() async -> String? {
+        do {
+            return try await ArchiveChain.clusterIDs(in: store).first.map {
+                "all peers are empty, but \(store.location) has the archive of cluster \($0). Restore it "
+                    + "(docs/operating/disaster-recovery.md), or give another --archive for a new cluster"
+            }
+        } catch {
+            return "cannot tell whether the archive has a cluster already: \(error)"
+        }
+    }
+
     private func probe(on loop: EventLoop) async -> ObjectStoreError? {
         let failure = Promise<ObjectStoreError?>()
         let timer = loop.clock.schedule(after: Self.archiveProbeTimeout) { failure.fulfill(nil) }

@@ -110,6 +110,9 @@ public final class RunningNode: WorkflowClient {
             var generator = SystemRandomNumberGenerator()
             var configuration = configuration
             configuration.limits.wire = configuration.limits.wire.fittingDescriptors(configuration.limits.reactor)
+            if let archive {
+                configuration.obstacleToFounding = { [weak archive] in await archive?.value.obstacleToFounding() }
+            }
             var plain = loop.environment(disk: disk, randomSeed: generator.next())
             let client = configuration.allowedURLs.isEmpty ? nil : CurlClient(on: loop, caFile: configuration.urlCAFile)
             plain.httpClient = client

@@ -449,6 +449,7 @@ final class Simulation {
 
 /// Runs one seed.
 public func simulate(_ options: SimulationOptions) -> SimulationOutcome {
+    if let story = options.onlyFounding { return EqualNodes(options).run(story) }
     if let story = options.onlyFailover { return Failover(story, options).run() }
     var outcome = Simulation(options).run()
     guard outcome.isPassed, let story = options.laterFailover else { return outcome }

@@ -58,6 +58,8 @@ public struct SimulationOptions: Sendable {
     package var archiveBugs: ArchiveBugs = []
     /// The run is this failover, and nothing else.
     package var onlyFailover: FailoverStory?
+    /// The run is this story of equal nodes, and nothing else.
+    package var onlyFounding: FoundingStory?
     /// This failover follows the run, in a world of its own.
     package var laterFailover: FailoverStory?
 

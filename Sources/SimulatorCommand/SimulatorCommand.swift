@@ -57,6 +57,9 @@ struct SimulatorCommand: ParsableCommand {
     @Flag(help: "Run only failovers to a standby.")
     var onlyFailovers = false
 
+    @Flag(help: "Run only nodes with --bootstrap-expect, which found a cluster and lose their disks.")
+    var equalNodes = false
+
     @Option(help: "Processes that run seeds at the same time. (default: one for each core)")
     var jobs: Int?
 
@@ -127,6 +130,7 @@ struct SimulatorCommand: ParsableCommand {
         }
         if let archive { options.usesArchive = archive } else if !speed, !calm { options.drawArchive() }
         if onlyFailovers { options.onlyFailover = .random }
+        if equalNodes { options.onlyFounding = FoundingStory(seed: seed) }
         if speed { makeSteady(&options) }
         if calm {
             options.profile = .calm
@@ -176,6 +180,7 @@ struct SimulatorCommand: ParsableCommand {
         if onlyScenarios { flags.append("--only-scenarios") }
         if onlyRetention { flags.append("--only-retention") }
         if onlyFailovers { flags.append("--only-failovers") }
+        if equalNodes { flags.append("--equal-nodes") }
         if let archive { flags.append(archive ? "--archive" : "--no-archive") }
         if !faults.isEmpty { flags += ["--faults", faults] }
         if events { flags.append("--events") }

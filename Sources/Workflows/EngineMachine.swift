@@ -72,9 +72,11 @@ package final class EngineMachine: StateMachine {
             for feature in features { try feature.migrate(database, indexes: indexes, report: report) }
             try UsageRows.recountIfStale(database, report: report)
         }
-        return StateMachines(schema: schema) {
+        var machines = StateMachines(schema: schema) {
             EngineMachine(group: $0, features: features, limits: limits, injectedBugs: injectedBugs)
         }
+        machines.makeWithDefaults = { EngineMachine(group: $0, features: features, limits: Limits().workflow) }
+        return machines
     }
 
     init(group: GroupID, features: [any Feature.Type], limits: WorkflowLimits, injectedBugs: NodeInjectedBugs = []) {

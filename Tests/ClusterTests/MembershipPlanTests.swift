@@ -27,6 +27,28 @@ final class MembershipPlanTests: XCTestCase {
         ConfChangeSingle(kind: kind, node: node)
     }
 
+    func test_aSuccessorVotesOnlyInPlaceOfTheFormerMember() {
+        var plan = MembershipPlan(
+            leader: 1, wanted: [1, 2, 3, 4], removed: [], configuration: ConfState(voters: [1, 2, 3], learners: [4]),
+            fresh: [2, 3, 4], caughtUp: [2, 3, 4], longSilent: [], voterCountMax: 5, superseded: [3])
+        XCTAssertEqual(plan.next, .none)
+        plan.caughtUp = [2, 4]
+        XCTAssertEqual(plan.next, .change([change(.addLearner, 3), change(.addVoter, 4)]))
+        plan.nonVoters = [4]
+        XCTAssertEqual(plan.next, .none)
+    }
+
+    func test_aNonVoterGivesUpItsVoteOnlyIfTheOthersCanContinue() {
+        var plan = MembershipPlan(
+            leader: 1, wanted: [1, 2, 3], removed: [], configuration: ConfState(voters: [1, 2, 3]), fresh: [3],
+            caughtUp: [3], longSilent: [], voterCountMax: 5, nonVoters: [3])
+        XCTAssertEqual(plan.next, .none)
+        plan.fresh = [2, 3]
+        XCTAssertEqual(plan.next, .change([change(.addLearner, 3)]))
+        plan.nonVoters = [1]
+        XCTAssertEqual(plan.next, .handOver(to: 3))
+    }
+
     func test_whoComesIsALearnerAndThenAVoter() {
         XCTAssertEqual(plan(voters: [1], joining: [2]), .change([change(.addLearner, 2)]))
         XCTAssertEqual(plan(voters: [1], learners: [2]), .change([change(.addVoter, 2)]))

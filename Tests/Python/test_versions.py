@@ -28,6 +28,7 @@ from temporal_player import Player, payloads
 from test_compat import Stored, check_requests, check_workflows
 from test_disks import disks  # noqa: F401
 from test_disks import start as start_on
+from test_equal_nodes import Site, says
 from test_kill_nine import Load, check_digests, check_results, check_values
 from workflows_in_flight import WorkflowsInFlight
 
@@ -380,3 +381,23 @@ def test_a_migration_without_disk_space_is_refused_before_it_begins(processes, p
         node = start_on(version, disk, port=old.port).wait_until_running()
         assert histories(runs_in_backup(version, node)) == histories(before)
         node.end()
+
+
+def test_an_equal_node_replaces_itself_among_nodes_of_the_previous_version(processes, previous):
+    site = Site(previous)
+    equal, site.flags = site.flags, []
+    first = site.start(0, "--bootstrap").wait_until_running()
+    for place in (1, 2):
+        site.start(place, "--peers", first.address)
+    cluster = site.settle()
+    site.processes, site.flags = processes, equal
+    site.lose(0)
+    site.start(0)
+    assert site.settle() == cluster
+    non_voter = processes.node(*equal, "--non-voter")
+    says(non_voter, "upgrade them first")
+    for place in (1, 2):
+        site.kill(place)
+        site.start(place).wait_until_running()
+    site.running[3] = non_voter
+    assert site.settle(non_voters=1) == cluster

@@ -238,6 +238,7 @@ interface TypeReport extends Strings<"workflowType" | "runningCount" | "stuckCou
 interface NodeReport extends Strings<"nodeId" | "address" | "lagEntryCount" | "diskProblem" | "version"> {
   answers?: boolean;
   isVoter?: boolean;
+  isNonVoter?: boolean;
   isLeader?: boolean;
   facts?: Strings<"startedMilliseconds" | "memoryBytes" | "cacheBytes" | "cacheBytesMax" | "diskFreeBytes"> &
     Strings<"certificateExpiryMilliseconds">;

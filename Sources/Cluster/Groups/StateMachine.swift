@@ -54,10 +54,13 @@ package protocol StateMachine: AnyObject {
 package struct StateMachines {
     package let schema: StateSchema
     package let make: (GroupID) -> any StateMachine
+    /// Ignores this node's limits, for a first state that several nodes must derive alike.
+    package var makeWithDefaults: (GroupID) -> any StateMachine
 
     package init(schema: StateSchema, make: @escaping (GroupID) -> any StateMachine) {
         self.schema = schema
         self.make = make
+        makeWithDefaults = make
     }
 }
 

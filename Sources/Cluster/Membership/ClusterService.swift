@@ -14,7 +14,8 @@ struct ClusterService {
     let reconciler: MembershipReconciler
 
     /// The address and the request id of a joining node.
-    private static let textByteCountMax = 512
+    static let textByteCountMax = 512
+    static let nonVoterRefusal = "--non-voter needs a release after 0.3.0 on all members: upgrade them first"
 
     func register(on router: Router) {
         router.serve { (call, _: DiscoveryRequest) in call.respond(discoveryResponse) }
@@ -33,11 +34,15 @@ struct ClusterService {
         else {
             return call.fail(.invalidArgument, "address or request_id has more than \(Self.textByteCountMax) bytes")
         }
+        guard !request.isNonVoter || peers.membership.knowsSuccessors else {
+            return call.fail(.failedPrecondition, Self.nonVoterRefusal)
+        }
         // The entry may be proposed twice, after a change of the leader: without an id it would add two members.
         let requestID = request.requestID.isEmpty ? node.makeRequestID() : request.requestID
         let add = MembershipCommand.Add(
             address: address.description, nodeID: request.nodeID, requestID: requestID,
-            aboveNodeID: request.highestKnownNodeID, protocolLevel: request.protocolLevel)
+            aboveNodeID: request.highestKnownNodeID, protocolLevel: request.protocolLevel,
+            isNonVoter: request.isNonVoter)
         change(.add(add), call) { result in
             guard case .added(let id) = result else { return nil }
             return JoinResponse(
@@ -148,6 +153,8 @@ extension MembershipResult {
             GRPCStatus(code: .alreadyExists, message: "node id \(id) is, or was, a member; ids are never used twice")
         case .unknownNode(let id): GRPCStatus(code: .notFound, message: "there is no node \(id) in the cluster")
         case .lastNode: GRPCStatus(code: .failedPrecondition, message: "the last node cannot be removed")
+        case .lastVoter:
+            GRPCStatus(.failedPrecondition, "only nodes with --non-voter would remain: restart one without it first")
         case .idsExhausted:
             GRPCStatus(code: .invalidArgument, message: "node ids go up to \(MembershipMachine.highestAssignableID)")
         case .protocolTooOld(let needed):
@@ -160,7 +167,7 @@ extension MembershipResult {
 }
 
 extension ClusterService {
-    private var discoveryResponse: DiscoveryResponse {
+    var discoveryResponse: DiscoveryResponse {
         let leader = membershipGroup.leader
         return DiscoveryResponse(
             nodeID: node.id, role: membershipGroup.raft.role,
@@ -181,7 +188,8 @@ extension ClusterService {
         return peers.membership.state.members.map {
             ClusterMember(
                 nodeID: $0.nodeID, address: $0.address, protocolLevel: $0.protocolLevel,
-                diskProblem: disk.problem(of: $0.nodeID, now) ?? "")
+                diskProblem: disk.problem(of: $0.nodeID, now) ?? "", isNonVoter: $0.isNonVoter,
+                successorNodeID: $0.successorNodeID)
         }
     }
 

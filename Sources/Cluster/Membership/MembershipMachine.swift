@@ -9,6 +9,7 @@ enum MembershipResult: Equatable, Sendable {
     case idInUse(NodeID)
     case unknownNode(NodeID)
     case lastNode
+    case lastVoter
     case idsExhausted
     case protocolTooOld(needed: UInt32)
 }
@@ -21,6 +22,8 @@ final class MembershipMachine: StateMachine {
     static let highestAssignableID = NodeID(1 << 48)
     /// How far the highest id that a joining node knows may be above the highest assigned one, and still count.
     static let heardIDDistanceMax: UInt64 = 1024
+    /// From this protocol level on, members can have successors and be non-voters.
+    static let successorLevel: UInt32 = 8
 
     private(set) var state: MembershipState {
         didSet { addresses = FlatMap() }
@@ -57,9 +60,21 @@ final class MembershipMachine: StateMachine {
             }
             state.members[index].address = change.address
             if change.protocolLevel > 0 { state.members[index].protocolLevel = change.protocolLevel }
+            if knowsSuccessors { state.members[index].isNonVoter = change.isNonVoter }
+            if change.successorNodeID == state.members[index].successorNodeID { dropSuccessor(at: index) }
             raiseProtocolLevel()
             return .done
         }
+    }
+
+    /// A successor that has run and still has the address is replaced in turn. One that never came is dropped as such.
+    private func dropSuccessor(at index: Int) {
+        let kept = state.members[index]
+        state.members[index].successorNodeID = .none
+        let other = state.members.firstIndex {
+            $0.nodeID == kept.successorNodeID && $0.address == kept.address && $0.protocolLevel > 0
+        }
+        if let other { state.members[other].successorNodeID = kept.nodeID }
     }
 
     private func add(_ add: MembershipCommand.Add) -> MembershipResult {
@@ -77,7 +92,13 @@ final class MembershipMachine: StateMachine {
         guard id <= Self.highestAssignableID else { return .idsExhausted }
         guard member(id) == nil, !state.removedNodeIDs.contains(id) else { return .idInUse(id) }
         state.highestNodeID = max(state.highestNodeID, id)
-        state.members.append(MembershipRecord(nodeID: id, address: add.address, requestID: add.requestID))
+        for index in state.members.indices where knowsSuccessors && state.members[index].address == add.address {
+            state.members[index].successorNodeID = id
+        }
+        state.members.append(
+            MembershipRecord(
+                nodeID: id, address: add.address, requestID: add.requestID,
+                isNonVoter: knowsSuccessors && add.isNonVoter))
         state.members = state.members.ordered { $0.nodeID < $1.nodeID }
         return .added(id)
     }
@@ -96,6 +117,7 @@ final class MembershipMachine: StateMachine {
             return isRemoved(node) ? .done : .unknownNode(node)
         }
         guard state.members.count > 1 else { return .lastNode }
+        guard state.members.contains(where: { $0.nodeID != node && !$0.isNonVoter }) else { return .lastVoter }
         state.members.remove(at: index)
         state.removedNodeIDs.append(node)
         state.removedNodeIDs = state.removedNodeIDs.ordered()
@@ -108,6 +130,8 @@ final class MembershipMachine: StateMachine {
         let known = state.members.map(\.protocolLevel).filter { $0 > 0 }.min() ?? 0
         state.protocolLevel = max(state.protocolLevel, known)
     }
+
+    var knowsSuccessors: Bool { state.protocolLevel >= Self.successorLevel }
 
     func isMember(_ node: NodeID) -> Bool { state.members.contains { $0.nodeID == node } }
 

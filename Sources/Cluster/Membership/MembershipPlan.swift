@@ -30,6 +30,9 @@ struct MembershipPlan {
     /// Silent for so long that their places as voters may go to learners.
     var longSilent: Set<NodeID>
     var voterCountMax: Int
+    /// Members at whose address another node has joined.
+    var superseded: Set<NodeID> = []
+    var nonVoters: Set<NodeID> = []
 
     /// Whether there is nothing to do whoever is alive and has caught up, which is so nearly always.
     static func isSettled(_ configuration: ConfState, leader: NodeID, wanted: [NodeID], removed: [NodeID]) -> Bool {
@@ -40,7 +43,13 @@ struct MembershipPlan {
 
     var next: Step {
         guard configuration.votersOutgoing.isEmpty, configuration.learnersNext.isEmpty else { return .none }
-        return removal ?? ownRemoval ?? arrival ?? promotion ?? succession ?? .none
+        return removal ?? ownRemoval ?? arrival ?? changeOfVoters ?? .none
+    }
+
+    /// Beside a superseded voter a new one would raise the majority, and the loss of its disk would stop the group permanently.
+    private var changeOfVoters: Step? {
+        if stayingVoters.contains(where: superseded.contains) { return replacement }
+        return promotion ?? succession ?? demotion
     }
 
     private var voters: [NodeID] { configuration.voters.ordered() }
@@ -48,7 +57,9 @@ struct MembershipPlan {
 
     /// The learner that becomes a voter next.
     private var successor: NodeID? {
-        configuration.learners.ordered().first { caughtUp.contains($0) && wanted.contains($0) }
+        configuration.learners.ordered().first {
+            caughtUp.contains($0) && wanted.contains($0) && !superseded.contains($0) && !nonVoters.contains($0)
+        }
     }
 
     /// A learner goes at once. A voter goes when those that stay can continue without it; the place of one that is full of
@@ -87,6 +98,30 @@ struct MembershipPlan {
     private var promotion: Step? {
         guard stayingVoters.count < voterCountMax, let successor else { return nil }
         return .change([ConfChangeSingle(kind: .addVoter, node: successor)])
+    }
+
+    /// The superseded voter becomes a learner, so it loses nothing if it turns out to live.
+    private var replacement: Step? {
+        guard let successor,
+            let former = stayingVoters.first(where: {
+                superseded.contains($0) && $0 != leader && !caughtUp.contains($0)
+            }),
+            isSafe(voters.filter { $0 != former } + [successor])
+        else { return nil }
+        return .change([
+            ConfChangeSingle(kind: .addLearner, node: former), ConfChangeSingle(kind: .addVoter, node: successor),
+        ])
+    }
+
+    /// A voter that was restarted as a non-voter keeps its vote while the group needs it.
+    private var demotion: Step? {
+        if nonVoters.contains(leader) {
+            return stayingVoters.first { !nonVoters.contains($0) && fresh.contains($0) && caughtUp.contains($0) }.map {
+                .handOver(to: $0)
+            }
+        }
+        let voter = stayingVoters.first { voter in nonVoters.contains(voter) && isSafe(voters.filter { $0 != voter }) }
+        return voter.map { .change([ConfChangeSingle(kind: .addLearner, node: $0)]) }
     }
 
     /// A voter that has been silent for long gives its place to a learner, and finds itself a learner when it returns.

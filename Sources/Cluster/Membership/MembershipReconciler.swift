@@ -11,6 +11,7 @@ final class MembershipReconciler {
     /// Group 0.
     private let group: LocalGroup
     private let peers: PeerTable
+    let replacements: Replacements
     private var leaderlessSince: Nanoseconds?
     private var askedWhetherRemovedAt: Nanoseconds = 0
     /// A member has reported that the membership is without this node, so this node hands its leadership over.
@@ -27,6 +28,7 @@ final class MembershipReconciler {
         self.groups = groups
         group = membershipGroup
         self.peers = peers
+        replacements = Replacements(node: node, groups: groups, membershipGroup: membershipGroup, peers: peers)
     }
 
     private var membership: MembershipMachine { peers.membership }
@@ -42,6 +44,7 @@ final class MembershipReconciler {
         guard needed <= known else { return node.stop(because: .protocolTooOld(known: known, needed: needed)) }
         announceOneself()
         dropUnseenMembers(now: now)
+        replacements.reconcile(now: now)
         askWhetherRemoved(now)
         for group in groups where group.isLeader { reconcileConfiguration(of: group, now: now) }
     }
@@ -71,7 +74,7 @@ final class MembershipReconciler {
     private func isSettled(_ group: RaftGroup) -> Bool {
         MembershipPlan.isSettled(
             group.configuration, leader: node.id, wanted: membership.state.members.map(\.nodeID),
-            removed: removedNodeIDs)
+            removed: removedNodeIDs) && !membership.state.members.contains(where: \.isNonVoter)
     }
 
     /// With this node itself when a member said so: its own copy of the membership may never hear of it.
@@ -80,6 +83,9 @@ final class MembershipReconciler {
     func plan(for group: RaftGroup, now: Nanoseconds) -> MembershipPlan {
         let members = group.members
         let patience = Nanoseconds.milliseconds(node.limits.node.silentVoterMilliseconds)
+        let (records, bugs) = (membership.state.members, node.configuration.injectedBugs)
+        let superseded = records.filter { $0.successorNodeID != .none && !bugs.contains(.promotesBesideFormer) }
+        let nonVoters = records.filter { $0.isNonVoter && !bugs.contains(.promotesNonVoters) }
         return MembershipPlan(
             leader: node.id, wanted: Set(membership.state.members.map(\.nodeID)),
             removed: Set(removedNodeIDs), configuration: group.configuration,
@@ -88,7 +94,8 @@ final class MembershipReconciler {
             // A new leader has heard of nobody yet.
             longSilent: now < group.leadingSince + patience
                 ? [] : Set(members.filter { now >= (peers.lastHeard[$0] ?? 0) + patience && $0 != node.id }),
-            voterCountMax: node.limits.node.voterCountMax)
+            voterCountMax: node.limits.node.voterCountMax, superseded: Set(superseded.map(\.nodeID)),
+            nonVoters: Set(nonVoters.map(\.nodeID)))
     }
 
     /// The first group in which too few living voters would stay, as this node, which has to lead group 0, sees it.
@@ -187,14 +194,18 @@ final class MembershipReconciler {
         guard let member = membership.member(node.id) else { return }
         let address = node.address.description
         let level = node.configuration.protocolLevel
-        guard member.address != address || member.protocolLevel != level else { return }
+        let isNonVoter = node.configuration.isNonVoter && membership.knowsSuccessors
+        guard member.address != address || member.protocolLevel != level || member.isNonVoter != isNonVoter else {
+            return
+        }
         guard group.leader != .none else {
             // Nobody speaks to an address that is no longer ours. A stream that we open tells the new one.
             if member.address != address { group.members.forEach(peers.greet) }
             return
         }
         guard group.proposalCount == 0 else { return }
-        let change = MembershipCommand.SetAddress(nodeID: node.id, address: address, protocolLevel: level)
+        let change = MembershipCommand.SetAddress(
+            nodeID: node.id, address: address, protocolLevel: level, isNonVoter: isNonVoter)
         group.propose(.setAddress(change)) { _ in }
     }
 }

@@ -82,13 +82,15 @@ package final class PeerLinks {
 
     private func link(to peer: NodeID, at address: HostPort) -> PeerLink {
         if let link = links[peer] {
-            if link.address == address { return link }
+            if link.address == address, link.lastSent < link.expiresAt { return link }
             link.close()
         }
         let channel = GRPCChannel(
             network: environment.network, clock: environment.clock, turns: environment.turns, target: address,
             limits: limits.peerWire,
             random: SeededRandom(seed: random.next()), credentials: environment.credentials)
+        var greeting = greeting
+        greeting.add(PeerHandshake.receiverKey, peer.description)
         let link = PeerLink(
             peer: peer, address: address, channel: channel, greeting: greeting, limits: limits.node,
             clock: environment.clock, logger: logger, gate: LogRateLimiter(limits: limits.telemetry))
@@ -105,6 +107,10 @@ package final class PeerLinks {
 final class PeerLink {
     let address: HostPort
     var lastSent: Nanoseconds = 0
+    /// Set when another node has answered. A new link resolves the name again, which may have been out of date.
+    private(set) var expiresAt = Nanoseconds.max
+    /// A connection that has led to another node than the intended peer is replaced after this time.
+    private static let misdirectedLinkMilliseconds: UInt64 = 1_000
     private let peer: NodeID
     private let channel: GRPCChannel
     private let greeting: Metadata
@@ -189,6 +195,7 @@ final class PeerLink {
             stream = nil
             isCongested = false
             giveUpParts()
+            if status.code == .notFound { expiresAt = min(expiresAt, clock.now + .milliseconds(Self.misdirectedLinkMilliseconds)) }
             onUnreachable()
             if status.code == .failedPrecondition { onHandshakeWanted() }
         }
@@ -252,6 +259,8 @@ package struct PeerHandshake {
     /// Without positions. Nil: a node of an earlier version, which says nothing of it.
     package var instance: NodeInstance?
 
+    /// Names the node that the stream is for. Release 0.3.0 does not send it.
+    static let receiverKey = "raftoral-receiver"
     private static let clusterKey = "raftoral-cluster"
     private static let nodeKey = "raftoral-node"
     private static let addressKey = "raftoral-address"

@@ -7,6 +7,7 @@ struct RaftService {
     let node: NodeContext
     let admission: PeerAdmission
     let mailbox: Mailbox
+    let bootstrapGuard: BootstrapGuard
     /// For the snapshots that come in parts, on whichever streams.
     let snapshotBudget: SnapshotBudget
     /// Answers an envelope that carries a command instead of a message.
@@ -66,10 +67,17 @@ struct RaftService {
                 GRPCStatus(code: .invalidArgument, message: "the metadata does not say which node this is"))
         }
         guard greeting.clusterID == node.clusterID else {
+            bootstrapGuard.check(greeting)
             return stream.finish(
                 GRPCStatus(
                     code: .failedPrecondition,
                     message: "this node belongs to cluster \(node.clusterID), not \(greeting.clusterID)"))
+        }
+        // A stream for the former holder of this address would displace the peer's stream for this node.
+        if let receiver = stream.metadata[PeerHandshake.receiverKey], receiver != node.id.description,
+            !node.configuration.injectedBugs.contains(.takesStreamsOfFormer)
+        {
+            return stream.finish(GRPCStatus(.notFound, "this is node \(node.id), not \(receiver.prefix(20))"))
         }
         if let problem = admission.admit(stream, greeting) { return stream.finish(problem) }
         stream.readPeerMessages(budget: snapshotBudget, isForUs: isForUs, take: mailbox.receive)

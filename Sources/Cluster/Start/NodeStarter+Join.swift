@@ -12,11 +12,17 @@ extension NodeStarter {
         let leftover = try openLeftover()
         let (found, discovery, deadline) = try await discover(advertised)
         let answer = try await askToJoin(found, advertised, as: id, discovery, deadline: deadline)
+        return try await enter(answer, advertised, source: id == nil ? .assigned : .configured, leftover)
+    }
+
+    func enter(
+        _ answer: JoinResponse, _ advertised: HostPort, source: NodeIDSource, _ leftover: OpenedStorage?
+    ) async throws(NodeError) -> Cluster {
         let identity = NodeIdentity(
             clusterID: answer.clusterID, nodeID: answer.nodeID, incarnation: 0,
             advertisedAddress: advertised.description, groups: answer.groupIDs)
         try save(identity)
-        report(.nodeID(answer.nodeID, assigned: id == nil ? .assigned : .configured))
+        report(.nodeID(answer.nodeID, assigned: source))
         let opened = if let leftover { leftover } else { try openStorage() }
         return try await serve(identity, advertised, opened, members: answer.members.count)
     }
@@ -68,18 +74,34 @@ extension NodeStarter {
         _ found: [DiscoveredPeer], _ advertised: HostPort, as id: NodeID?, _ discovery: Discovery,
         deadline: Nanoseconds
     ) async throws(NodeError) -> JoinResponse {
+        // An older member would ignore the field, and make this node a voter.
+        if configuration.isNonVoter,
+            try await status(of: found, discovery, deadline: deadline).protocolLevel < MembershipMachine.successorLevel
+        {
+            throw .joinRefused(reason: ClusterService.nonVoterRefusal)
+        }
         // Kept before the first call: whoever asks again after a lost answer, or after a crash, is the same joiner.
         let token: String
         do { token = try dataDirectory.joinToken(or: makeToken()) } catch { throw .storage(error) }
         let request = JoinRequest(
             address: advertised.description, nodeID: id ?? .none, requestID: token,
-            highestKnownNodeID: NodeID(nextNodeID(found).rawValue - 1), protocolLevel: configuration.protocolLevel)
+            highestKnownNodeID: NodeID(nextNodeID(found).rawValue - 1), protocolLevel: configuration.protocolLevel,
+            isNonVoter: configuration.isNonVoter)
         return try await ask(
             found, ClusterServicePath.join, request, JoinResponse.self, discovery, deadline: deadline
         ) { status, target in
             if status.code == .alreadyExists { return .nodeIDExists(request.nodeID, peer: target.description) }
             return .joinRefused(reason: status.message)
         }
+    }
+
+    func status(of found: [DiscoveredPeer], _ discovery: Discovery, deadline: Nanoseconds) async throws(NodeError)
+        -> ClusterStatusResponse
+    {
+        try await ask(
+            found, ClusterServicePath.status, ClusterStatusRequest(), ClusterStatusResponse.self, discovery,
+            deadline: deadline
+        ) { status, _ in .joinRefused(reason: status.message) }
     }
 
     /// Asks one peer after the other, as `joinTargets` has them, until one answers; what cannot pass by itself is reported by

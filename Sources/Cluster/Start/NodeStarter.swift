@@ -1,7 +1,9 @@
 import Logging
 import RaftoralBase
 import RaftoralClusterClient
+import RaftoralMessages
 import RaftoralStorage
+import RaftoralTelemetry
 import RaftoralTransport
 
 extension Cluster {
@@ -12,6 +14,10 @@ extension Cluster {
         report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void
     ) async throws(NodeError) -> Cluster {
         do { try configuration.limits.validate() } catch { throw .invalidLimits(error) }
+        if let problem = configuration.membershipProblem {
+            throw .explained(
+                problem, remedies: ["docs/operating/membership.md describes how nodes find their cluster."])
+        }
         let starter = try NodeStarter(
             configuration, environment: environment, machines: machines, logger: logger, report: report, wire: wire)
         do { return try await starter.start() } catch {
@@ -37,10 +43,15 @@ final class NodeStarter {
     private(set) var clientPort: ClientPort?
     var openedLog: DurableLog?
     var openedStores: [GroupID: StateStore] = [:]
+    private(set) lazy var log = RateLimitedLogger(logger, clock: environment.clock, limits: configuration.limits.telemetry)
     var random: SeededRandom
 
     /// Until the node serves, whoever connects is turned away at once and tries again.
-    final class Gate { var isOpen = false }
+    final class Gate {
+        var isOpen = false
+        /// Takes the connections while the node looks for its cluster.
+        var substitute: GRPCServer?
+    }
 
     init(
         _ configuration: NodeConfiguration, environment: Environment, machines: StateMachines, logger: Logger,
@@ -73,7 +84,11 @@ final class NodeStarter {
                 clock: environment.clock, turns: environment.turns, limits: configuration.limits.wire)
             self.server = server
             listener = try environment.network.listen(on: configuration.address) { [gate] connection in
-                if gate.isOpen { server.accept(connection) } else { connection.close() }
+                if let server = gate.isOpen ? server : gate.substitute {
+                    server.accept(connection)
+                } else {
+                    connection.close()
+                }
             }
         } catch {
             dataDirectory.close()
@@ -116,6 +131,7 @@ final class NodeStarter {
             try onStorage { () throws(StorageError) in try dataDirectory.dropData() }
         }
         if let damage = dataDirectory.identityDamage { return try await repair(.storage(damage), of: nil, advertised) }
+        if configuration.bootstrapExpect != nil { try await dropRemovedMember() }
         if let identity = dataDirectory.identity, dataDirectory.holdsNode {
             do throws(NodeError) {
                 return try await resume(identity, advertised)
@@ -123,6 +139,9 @@ final class NodeStarter {
                 guard configuration.repairsFromPeers, error.isDamage else { throw error }
                 return try await repair(error, of: identity, advertised)
             }
+        }
+        if let count = configuration.bootstrapExpect {
+            return try await ClusterSearch(self, at: advertised, founderCount: count).start()
         }
         if configuration.bootstrap { return try await bootstrap(advertised) }
         report(.starting(address: listener.address, mode: .join))
@@ -132,9 +151,21 @@ final class NodeStarter {
     func resume(_ identity: NodeIdentity, _ advertised: HostPort) async throws(NodeError) -> Cluster {
         let mode = StartMode.resume(bootstrapFlagIgnored: configuration.bootstrap)
         report(.starting(address: listener.address, mode: mode))
+        try BootstrapGuard.refuseIfClaimed(configuration, environment)
         try await refuseForeignPeers(identity)
         report(.nodeID(identity.nodeID, assigned: .own))
         return try await serve(identity, advertised, try openStorage(), members: nil)
+    }
+
+    /// A cluster that shrinks and grows again starts nodes on the disks of removed members.
+    private func dropRemovedMember() async throws(NodeError) {
+        guard let identity = dataDirectory.identity, dataDirectory.holdsNode else { return }
+        let round = await PeerRound.ask(
+            configuration.peers, MeetRequest(clusterID: identity.clusterID, nodeID: identity.nodeID),
+            Discovery(environment: environment, limits: configuration.limits), on: environment.network)
+        guard round.answers.contains(where: \.isCallerReleased) else { return }
+        log(.warning, "deleting the data of a removed member, to join again", ["node": "\(identity.nodeID)"])
+        try onStorage { () throws(StorageError) in try dataDirectory.retire() }
     }
 
     /// A node needs no peers to resume. Whoever names some expects their cluster, though, and must not get another one.

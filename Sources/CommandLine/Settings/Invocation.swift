@@ -14,7 +14,7 @@ struct Invocation {
     private static let alternatives = [
         ("bootstrap", "peers"), ("bootstrap", "repair-from-peers"), ("in-memory", "data-dir"), ("address", "ip"),
         ("address", "port"), ("data-dir", "db-filename"), ("admin-address", "metrics-port"), ("input", "input-file"),
-        ("data-dir", "members"),
+        ("data-dir", "members"), ("bootstrap", "bootstrap-expect"),
     ]
 
     /// What the user has typed, without `--config FILE`.

@@ -103,7 +103,7 @@ extension ClusterSurvey.Result {
                 isLeader: answer != nil && group?.leaderNodeID == member.nodeID,
                 lagEntryCount: isKnown ? newest - (answer?.appliedIndex ?? newest) : 0,
                 diskProblem: isKnown ? answer?.diskProblem ?? "" : member.diskProblem, version: answer?.version ?? "",
-                facts: answer?.facts)
+                facts: answer?.facts, isNonVoter: member.isNonVoter, successorNodeID: member.successorNodeID)
             report.nodes.append(node)
             report.notes += ClusterSurvey.notes(on: node, nowMilliseconds: nowMilliseconds)
             report.backupMilliseconds = max(report.backupMilliseconds, node.facts?.backupMilliseconds ?? 0)

@@ -7,12 +7,12 @@ import { shared } from "./visit.js";
 const CERTIFICATE_WARNING_MILLISECONDS = 14 * 86400 * 1000;
 
 /** @param {NodeReport} node */
-function row({ nodeId, address, answers, isLeader, isVoter, lagEntryCount, diskProblem, version, facts = {} }) {
+function row({ nodeId, address, answers, isLeader, isVoter, isNonVoter, lagEntryCount, diskProblem, version, facts = {} }) {
   const expiry = int(facts.certificateExpiryMilliseconds);
   return {
     key: nodeId,
     cells: [
-      answers ? state("done", isLeader ? "Leader" : isVoter ? "Follower" : "Learner") : state("failed", "No answer"),
+      answers ? state("done", isLeader ? "Leader" : isVoter ? "Follower" : isNonVoter ? "Non-voter" : "Learner") : state("failed", "No answer"),
       [h("strong", `Node ${nodeId}`), " ", id(address)],
       answers && (int(lagEntryCount) ? count(lagEntryCount) : muted("0")),
       facts.memoryBytes && bytes(facts.memoryBytes),

@@ -1,0 +1,68 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralTransport
+
+/// What the peers have answered to one `Meet` each.
+struct PeerRound {
+    var answers: [MeetResponse] = []
+    /// The addresses that gave no answer, each with its reason.
+    var failures: [String] = []
+
+    var isAllEmpty: Bool { failures.isEmpty && answers.allSatisfy { $0.member == nil } }
+
+    /// Asks every address of every name at the same time.
+    static func ask(
+        _ names: [HostPort], _ request: MeetRequest = MeetRequest(), _ discovery: Discovery, on network: any Network
+    ) async -> PeerRound {
+        await completed { done in
+            network.resolveAll(names) { peers, authorities in
+                var round = PeerRound()
+                if peers.isEmpty { done(round) }
+                for peer in peers {
+                    let client = discovery.client(peer, name: authorities[peer])
+                    meet(client, request) { result in
+                        client.close()
+                        round.add(result, of: peer)
+                        if round.answers.count + round.failures.count == peers.count { done(round) }
+                    }
+                }
+            }
+        }
+    }
+
+    private mutating func add(_ result: Result<MeetResponse, GRPCStatus>, of peer: HostPort) {
+        switch result {
+        case .success(let answer) where answer.isWellFormed: answers.append(answer)
+        case .success: failures.append("\(peer) (its answer is malformed)")
+        case .failure(let status): failures.append("\(peer) (\(status.message.trimmingPrefix("\(peer): ")))")
+        }
+        failures = failures.ordered()
+    }
+
+    private static func meet(
+        _ client: NodeClient, _ request: MeetRequest, completion: @escaping (Result<MeetResponse, GRPCStatus>) -> Void
+    ) {
+        let timeout = Discovery.attemptTimeout
+        client.call(RaftServicePath.meet, request, MeetResponse.self, timeout: timeout) { result in
+            guard case .failure(let status) = result, status.code == .unimplemented else { return completion(result) }
+            // Release 0.3.0 lacks the call, and answers only as a member.
+            client.call(RaftServicePath.discover, DiscoveryRequest(), DiscoveryResponse.self, timeout: timeout) {
+                found in
+                completion(found.map { MeetResponse(node: Founder(), roster: Roster(), member: $0, hasElected: true) })
+            }
+        }
+    }
+}
+
+extension MeetResponse {
+    /// Founders are written to disk, and become members.
+    fileprivate var isWellFormed: Bool {
+        roster.founders.count <= NodeConfiguration.founderCountMax
+            && (roster.founders + (member == nil ? [node] : [])).allSatisfy {
+                HostPort($0.address) != nil && !$0.token.isEmpty
+                    && max($0.address.utf8.count, $0.token.utf8.count) <= ClusterService.textByteCountMax
+                    && (0..<1 << 43).contains($0.startedMilliseconds)
+            }
+    }
+}

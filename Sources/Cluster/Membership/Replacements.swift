@@ -1,0 +1,78 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRaft
+
+/// Two members at one address are a former member and its successor. `MembershipPlan` moves the vote between them, and the leader
+/// of group 0 ends the replacement here, in favor of the one that follows its log.
+final class Replacements {
+    /// A member that still works keeps its place when the node that has joined at its address is silent for so long.
+    private static let silentSuccessorMilliseconds: UInt64 = 30_000
+
+    private let node: NodeContext
+    private let groups: [RaftGroup]
+    /// Group 0.
+    private let group: LocalGroup
+    private let peers: PeerTable
+    /// Since when each former member works while its successor does not.
+    private var outlivingSince: [NodeID: Nanoseconds] = [:]
+
+    init(node: NodeContext, groups: [RaftGroup], membershipGroup: LocalGroup, peers: PeerTable) {
+        (self.node, self.groups, group, self.peers) = (node, groups, membershipGroup, peers)
+    }
+
+    private var members: [MembershipRecord] { peers.membership.state.members }
+
+    /// The voter whose place this node is about to take.
+    var awaitedPredecessor: NodeID? {
+        node.configuration.isNonVoter
+            ? nil : members.first { $0.successorNodeID == node.id && votes($0.nodeID) }?.nodeID
+    }
+
+    func reconcile(now: Nanoseconds) {
+        let earlier = outlivingSince
+        outlivingSince = [:]
+        // A new leader has heard of nobody yet.
+        guard group.isLeader, now >= group.leadingSince + .milliseconds(node.limits.node.ownerFailureMilliseconds)
+        else { return }
+        for former in members where former.successorNodeID != .none {
+            if !follows(former.nodeID, now) {
+                remove(former)
+            } else if peers.membership.member(former.successorNodeID)?.address != former.address {
+                keep(former)
+            } else if !follows(former.successorNodeID, now) {
+                let since = earlier[former.nodeID] ?? now
+                outlivingSince[former.nodeID] = since
+                if now >= since + .milliseconds(Self.silentSuccessorMilliseconds) { keep(former) }
+            }
+        }
+    }
+
+    private func votes(_ member: NodeID) -> Bool { groups.contains { $0.configuration.isVoter(member) } }
+
+    /// A node whose address leads elsewhere can still send, but it acknowledges nothing.
+    private func follows(_ member: NodeID, _ now: Nanoseconds) -> Bool {
+        member == node.id || peers.isAlive(member, now) && group.raft.progress(of: member)?.state == .replicate
+    }
+
+    private var mayPropose: Bool { group.proposalCount == 0 && group.takesCommands }
+
+    private func remove(_ former: MembershipRecord) {
+        let successor = members.first {
+            $0.protocolLevel > 0 && $0.successorNodeID == .none
+                && ($0.nodeID == former.successorNodeID || $0.address == former.address)
+        }
+        guard let successor, !votes(former.nodeID), mayPropose else { return }
+        node.log(
+            .notice, "removing a member that was replaced", ["node": "\(former.nodeID)", "by": "\(successor.nodeID)"])
+        group.propose(.remove(MembershipCommand.Remove(nodeID: former.nodeID))) { _ in }
+    }
+
+    private func keep(_ former: MembershipRecord) {
+        guard mayPropose else { return }
+        node.log(.notice, "keeping a member at whose address another node has joined", ["node": "\(former.nodeID)"])
+        let change = MembershipCommand.SetAddress(
+            nodeID: former.nodeID, address: former.address, isNonVoter: former.isNonVoter,
+            successorNodeID: former.successorNodeID)
+        group.propose(.setAddress(change)) { _ in }
+    }
+}

@@ -3,6 +3,7 @@
 import gzip
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -55,6 +56,27 @@ def maintainer() -> str:
     return output("git", "log", "-1", "--format=%an <%ae>").strip()
 
 
+def with_installed_links(page: Path, places: dict[Path, str]) -> str:
+    """The text of a page whose links lead to installed files. A link to any other file of the repository becomes its path."""
+
+    def installed(link: re.Match[str]) -> str:
+        target = (page.parent / link[2]).resolve()
+        if target.is_relative_to(ROOT / "docs") or not target.exists():
+            return link[0]
+        if target in places:
+            return f"[{link[1]}]({os.path.relpath(places[target], Path(places[page]).parent)}{link[3]})"
+        path = str(target.relative_to(ROOT))
+        return link[1] if link[1].strip("`") == path else f"{link[1]} (`{path}` in the source)"
+
+    return re.sub(r"\[([^\[\]]*)\]\((\.\./[^)#\s]*)([^)\s]*)\)", installed, page.read_text())
+
+
+def stripped(program: Program) -> bytes:
+    with tempfile.TemporaryDirectory() as name:
+        output("strip", "-o", Path(name, "raftoral"), program.path)
+        return Path(name, "raftoral").read_bytes()
+
+
 def contents(program: Program, version: str) -> dict[str, bytes]:
     """By path. Those that end in .gz are not compressed yet."""
     date = formatdate(program.time).replace("-0000", "+0000")
@@ -69,9 +91,12 @@ def contents(program: Program, version: str) -> dict[str, bytes]:
     }
     # It is loaded, not run.
     texts[COMPLETIONS["bash"]] = texts[COMPLETIONS["bash"]].removeprefix("#!/bin/bash\n")
-    copies = {path: ROOT / source for path, source in COPIES.items()} | {"usr/bin/raftoral": program.path}
+    copies = {path: ROOT / source for path, source in COPIES.items()}
     copies |= {f"{DOC}/{page.relative_to(ROOT)}": page for page in (ROOT / "docs").rglob("*") if page.is_file()}
-    return {path: text.encode() for path, text in texts.items()} | {path: file.read_bytes() for path, file in copies.items()}
+    places = {file: path for path, file in copies.items()} | {ROOT / "CHANGELOG.md": f"{DOC}/NEWS.gz"}
+    texts |= {path: with_installed_links(file, places) for path, file in copies.items() if file.suffix == ".md"}
+    files = {path: file.read_bytes() for path, file in copies.items()} | {"usr/bin/raftoral": stripped(program)}
+    return files | {path: text.encode() for path, text in texts.items()}
 
 
 def sources(program: Program) -> list[str]:

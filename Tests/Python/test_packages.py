@@ -45,6 +45,17 @@ def test_the_debian_package_has_what_its_units_name(packages, program):
         assert f"=\n{part}" in licenses
 
 
+def test_the_program_is_stripped(packages):
+    assert ".symtab" not in output("readelf", "--sections", packages / "root/usr/bin/raftoral")
+
+
+def test_each_link_of_the_packaged_manual_leads_to_a_file(packages):
+    pages = (packages / "root/usr/share/doc/raftoral").rglob("*.md")
+    texts = {page: re.sub(r"^```.*?^```$", "", page.read_text(), flags=re.MULTILINE | re.DOTALL) for page in pages}
+    links = [page.parent / name for page, text in texts.items() for name in re.findall(r"\]\(([^)#:\s]+)[#)]", text)]
+    assert len(links) > 500 and [link for link in links if not link.exists()] == []
+
+
 def test_each_line_of_the_configuration_file_is_a_setting(packages, processes):
     text = (packages / "root/etc/raftoral/raftoral.conf").read_text()
     (processes.directory / "all.conf").write_text(re.sub(r"^# (?=[a-z-]+ = )", "", text, flags=re.MULTILINE))

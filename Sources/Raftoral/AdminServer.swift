@@ -35,11 +35,12 @@ public final class AdminServer {
     private func answer(_ path: String) -> HTTPResponse {
         switch path {
         case "/metrics": return metrics
+        case "/startupz": return node == nil && standby == nil ? starting : HTTPResponse(text: "ok\n")
         case "/livez": return HTTPResponse(text: "ok\n")
         case "/readyz": return readiness
         case "/version": return json(VersionPage(version: Version.text, nodeID: node?.id.rawValue))
         case "/debug/state": return node.map { json(StatePage($0)) } ?? starting
-        case "/": return HTTPResponse(text: "/metrics\n/livez\n/readyz\n/version\n/debug/state\n")
+        case "/": return HTTPResponse(text: "/metrics\n/startupz\n/livez\n/readyz\n/version\n/debug/state\n")
         default: return HTTPResponse(status: 404, text: "There is no such page; / lists those that are.\n")
         }
     }

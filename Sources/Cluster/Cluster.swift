@@ -119,6 +119,7 @@ public final class Cluster {
     package var status: ClusterStatusResponse { operators.status }
     package var role: NodeRole { groups[0].role }
     package var unreadyReasons: [String] { readiness.reasons }
+    package var isCatchingUp: Bool { readiness.isCatchingUp }
     package var diskProblem: String? { disk.problem(node.clock.now) }
 
     /// For the simulator: what this node has computed for `raftoral cluster verify`.

@@ -69,6 +69,11 @@ final class Readiness {
 
     var isReady: Bool { reasons.isEmpty }
 
+    /// The node has its leaders and a healthy disk, and lacks only their entries.
+    var isCatchingUp: Bool {
+        !disk.isFull && groups.allSatisfy { $0.leader != .none } && groups.contains { reason($0) != nil }
+    }
+
     private func reason(_ group: RaftGroup) -> String? {
         if group.damage != nil { return group.damageReason }
         if group.leader == .none { return "group \(group.id) has no leader" }

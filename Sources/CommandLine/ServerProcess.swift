@@ -36,11 +36,11 @@ final class ServerProcess {
     private let loop: EventLoop
     private let settings: ServerSettings
     private let supervisor: Supervisor?
+    private let service: ServiceState?
     private var report = StartReport()
     private var node: RunningNode?
     private var standby: StandbyServer?
     private var exitCode: Int32 = 0
-    private var hasStarted = false
     private var isStopping = false
     private var signals: SignalWatch?
     private var reloads: SignalWatch?
@@ -49,6 +49,7 @@ final class ServerProcess {
         self.settings = settings
         self.loop = loop
         supervisor = Supervisor(environment: ProcessInfo.processInfo.environment, clock: loop.clock)
+        service = supervisor.map { ServiceState($0, clock: loop.clock) }
     }
 
     /// Returns once the node has ended.
@@ -94,12 +95,13 @@ final class ServerProcess {
                 settings.configuration, on: loop, disk: settings.isInMemory ? MemoryDisk() : FileDisk(),
                 adminAddress: settings.adminAddress, security: settings.security,
                 onStop: { process.value.fail($0) },
-                report: { if !process.value.isForDevelopment { process.value.report.print($0) } },
+                report: { process.value.show($0) },
                 onAdminListening: { Console.out("📊 Admin server listening on http://\($0)") },
                 workflows: { SampleWorkflows.register(in: &$0) })
             self.node = node
             try await announce(node)
-            reportStart()
+            supervisor?.didStart()
+            if service != nil { try await node.call { node -> Void in process.value.service?.watch(node) } }
             // Once the first answers are out: parsing of flags, joining and recovery are over.
             _ = loop.clock.schedule(after: .seconds(1)) { ProcessMemory.release() }
         } catch {
@@ -119,16 +121,18 @@ final class ServerProcess {
         let identity = try await server.run(adminAddress: settings.adminAddress, willServe: !options.exitWhenPromoted) {
             if let address = $0 { Console.out("📊 Admin server listening on http://\(address)") }
             Console.show("✓ Standby listening on \(configuration.address)")
-            reportStart()
+            supervisor?.didStart()
+            service?.settle(as: "Standby")
         }
         guard let identity else { invariantBroken("only the end of the process stops its standby") }
         Console.show("✓ \(configuration.dataDirectory) is node \(identity.nodeID) of cluster \(identity.clusterID)")
     }
 
-    private func reportStart() {
-        supervisor?.didStart()
-        if !hasStarted { supervisor?.reportReady() }
-        hasStarted = true
+    private func show(_ event: StartEvent) {
+        if !isForDevelopment { report.print(event) }
+        if case .discovering = event, settings.configuration.bootstrapExpect != nil {
+            service?.settle(as: "Waiting for its peers")
+        }
     }
 
     private func announce(_ node: RunningNode) async throws {
@@ -209,6 +213,7 @@ final class ServerProcess {
     }
 
     private func end() {
+        service?.close()
         supervisor?.close()
         signals?.cancel()
         reloads?.cancel()

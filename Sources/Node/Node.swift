@@ -124,6 +124,7 @@ public final class Node {
     /// `NodeConfiguration.metrics`. Call it on the loop.
     public func collect(into exposition: inout Exposition) { cluster.collect(into: &exposition) }
 
+    package var isCatchingUp: Bool { cluster.isCatchingUp }
     package var loopOccupant: @Sendable () -> LoopOccupant? { workflows.loopOccupant }
     package var context: NodeContext { cluster.node }
     package var memberList: MemberList { cluster.memberList }

@@ -1,10 +1,16 @@
 # Three nodes on one machine, to try the image out: docker compose up. In production every node has a machine of its own.
 #
-# All three start at once, in any order. The flags say how a node gets into the cluster the first time; afterwards its
-# volume holds who it is, and the same command resumes it.
+# All three have the same flags, and start in any order. A node that loses its volume joins the others again.
 x-node: &node
   image: raftoral
   build: .
+  command:
+    - --address=0.0.0.0:5001
+    - --client-address=0.0.0.0:7233
+    - --data-dir=/data
+    - --bootstrap-expect=3
+    - --peers=node1:5001,node2:5001,node3:5001
+    - --http-host=raftoral
   # Workers in this network connect to raftoral:7233, which stands for all nodes: docs/operating/failover.md.
   networks: {default: {aliases: [raftoral]}}
   restart: unless-stopped
@@ -21,19 +27,16 @@ services:
   node1:
     <<: *node
     hostname: node1
-    command: ["--address", "0.0.0.0:5001", "--client-address", "0.0.0.0:7233", "--data-dir", "/data", "--bootstrap"]
     # These nodes have no TLS and no access file, so only this machine may reach them.
     ports: ["127.0.0.1:5001:5001", "127.0.0.1:7233:7233"]
     volumes: ["node1:/data"]
   node2:
     <<: *node
     hostname: node2
-    command: ["--address", "0.0.0.0:5001", "--client-address", "0.0.0.0:7233", "--data-dir", "/data", "--peers", "node1:5001,node3:5001"]
     volumes: ["node2:/data"]
   node3:
     <<: *node
     hostname: node3
-    command: ["--address", "0.0.0.0:5001", "--client-address", "0.0.0.0:7233", "--data-dir", "/data", "--peers", "node1:5001,node2:5001"]
     volumes: ["node3:/data"]
 
 volumes:

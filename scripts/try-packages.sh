@@ -50,7 +50,7 @@ cd /
 start=$(sed -n 's/^ExecStart=\(.*\) $RAFTORAL_FLAGS/\1/p' /lib/systemd/system/raftoral.service)
 install -d -o raftoral /srv/raftoral-archive
 export RAFTORAL_ARCHIVE=/srv/raftoral-archive RAFTORAL_ARCHIVE_PLAIN=true
-setpriv --reuid raftoral --regid raftoral --init-groups $start --bootstrap &
+setpriv --reuid raftoral --regid raftoral --init-groups $start --bootstrap-expect 1 --peers 127.0.0.1:5001 &
 for _ in $(seq 120); do raftoral variable put color green && break; sleep 1; done
 backup=$(sed -n 's/^Environment=//p; s/^ExecStart=//p' /lib/systemd/system/raftoral-backup.service)
 runuser -u raftoral -- env $backup

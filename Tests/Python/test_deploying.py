@@ -18,29 +18,32 @@ NODES = ["node1", "node2", "node3"]
 STAND_INS = r"""
 scp() { local to=${*: -1}; to=${to#root@}; cp "${@:1:$#-1}" "$TOP/${to/:/}"; }
 ssh() {
-    [ "$1" != -t ] || shift
     (cd "$TOP/${1#root@}" && ip netns exec "$PREFIX${1#root@}" bash -ec "${*:2}")
 }
 apt-get() { [ "$1" = update ] || { ls "${*: -1}" && mkdir -p etc/raftoral var/lib/raftoral var/backups/raftoral; }; }
 chgrp() { :; }
-runuser() {
-    "${@:4}" >bootstrap.log 2>&1 &
-    until grep 'Node 1 is running!' bootstrap.log; do kill -0 $! || { cat bootstrap.log; exit 1; }; sleep 0.1; done
-    kill $! && wait $!
-}
 systemctl() {
     local unit=$TOP/units/${*: -1}
     case $unit in *.timer) test -f "$unit"; return ;; esac
     set -a; . etc/default/raftoral; . <(sed -n 's/^Environment=//p' "$unit.service"); set +a
     if [ "$1" = start ]; then eval "$(sed -n 's/^ExecStart=//p' "$unit.service")"; return; fi
-    eval "exec $(sed -n 's/^ExecStart=//p' "$unit.service")" >node.log 2>&1 &
-    # People need longer for the next command than a node for its start.
-    until grep 'is running!' node.log; do kill -0 $! || { cat node.log; exit 1; }; sleep 0.1; done
+    grep -x Type=notify "$unit.service"
+    eval "python3 -c \"\$NOTIFIED\" $(sed -n 's/^ExecStart=//p' "$unit.service")" || { cat node.log; exit 1; }
 }
-export -f apt-get chgrp runuser systemctl
+export -f apt-get chgrp systemctl
+"""
+NOTIFIED = r"""
+import socket, subprocess, sys
+manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+manager.bind("\0manager")
+manager.settimeout(120)
+subprocess.Popen(["env", "NOTIFY_SOCKET=@manager", *sys.argv[1:]], stdout=open("node.log", "w"), stderr=subprocess.STDOUT)
+while manager.recv(99) != b"READY=1":
+    pass
 """
 CHECKS = r"""
 until [ "$(raftoral cluster members | grep -cE 'voter|leader')" = 3 ]; do sleep 0.1; done
+until curl -fs --noproxy '*' http://node1:9090/readyz; do sleep 0.1; done
 unset RAFTORAL_ADDRESS RAFTORAL_TLS_CA RAFTORAL_TOKEN_FILE
 temporal workflow start --type Order --task-queue shop --workflow-id first
 raftoral workflow describe first
@@ -65,7 +68,7 @@ def test_the_page_leads_to_a_secured_cluster_with_backups(program, tmp_path):
     machines = Machines(["desk", *NODES])
     environment = os.environ | {
         "PATH": f"{program.parent}:{os.path.dirname(sys.executable)}:{os.environ['PATH']}", "HOME": str(tmp_path),
-        "TOP": str(tmp_path), "PREFIX": machines.prefix, "TEMPORAL_VERSION_CHECK_DISABLED": "1",
+        "TOP": str(tmp_path), "PREFIX": machines.prefix, "TEMPORAL_VERSION_CHECK_DISABLED": "1", "NOTIFIED": NOTIFIED,
     }
     # In a PID namespace, the nodes end with the script.
     script = ["unshare", "--pid", "--mount-proc", "--kill-child", "timeout", 2 * PATIENCE, "bash", "-exc"]
@@ -78,6 +81,7 @@ def test_the_page_leads_to_a_secured_cluster_with_backups(program, tmp_path):
         machines.close()
     assert done.returncode == 0, done.stdout + done.stderr[-4000:]
     assert f"https://node1:5001/#token={(tmp_path / 'desk/admin.token').read_text()}" in done.stdout
+    assert not list(tmp_path.glob("node*/etc/raftoral/admin.token"))
     assert len(list((tmp_path / "node3/var/backups/raftoral").glob("raftoral-*.sqlite"))) == 1
 
 

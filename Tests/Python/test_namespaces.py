@@ -26,7 +26,7 @@ class Cluster:
     def words(self, name, words):
         """A command of the compose file, with the machine's volume in place of the container's."""
         volume = self.directory / name
-        return [str(self.program) if word == "raftoral" else str(volume) if word == "/data" else word for word in words]
+        return [str(self.program) if word == "raftoral" else word.replace("=/data", f"={volume}") for word in words]
 
     def start(self, name):
         service = COMPOSE["services"][name]

@@ -43,6 +43,11 @@ failover() {
     scripts/deps.sh haproxy iproute2 nftables && make build && python=$(scripts/venv.sh) || return
     RAFTORAL=.build/release/raftoral "$python" -B Tests/Python/one_bad_node.py
 }
+kubernetes() {
+    local python
+    scripts/deps.sh iproute2 nftables && make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_TESTDATA_REQUIRED=1 "$python" -m pytest -q Tests/Python/kubernetes_check.py
+}
 # Temporal's Web UI in Chromium. For a server that can pause workflows it has the button to cancel in a menu, where the check misses it.
 ui() {
     local folder python
@@ -82,7 +87,7 @@ benchmarks() {
 }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover ui seaweedfs jwt bounds address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover kubernetes ui seaweedfs jwt bounds address thread benchmarks soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

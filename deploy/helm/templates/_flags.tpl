@@ -1,0 +1,73 @@
+{{/* Takes the values by flag. An empty value gives no flag, and a list repeats it. */}}
+{{- define "raftoral.flags" -}}
+{{- range $flag, $value := . }}
+{{- range ternary $value (list $value) (kindIs "slice" $value) | compact }}
+- {{ printf "--%s=%v" $flag . | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "raftoral.archiveKeyFlags" -}}
+{{- if .keySecret }}
+- --archive-key-file=/etc/raftoral/archive-key/archive.key
+{{- end }}
+{{- if .plain }}
+- --archive-plain
+{{- end }}
+{{- end }}
+
+{{- define "raftoral.serve" -}}
+{{- $any := ternary "[::]" "0.0.0.0" .Values.ipv6 -}}
+{{- $name := include "raftoral.name" . -}}
+- serve
+- --address={{ $any }}:5001
+- --client-address={{ $any }}:7233
+- --admin-address={{ $any }}:9090
+- --advertise-address={{ include "raftoral.ownAddress" . }}
+- --bootstrap-expect={{ min .Values.replicas 3 }}
+- --peers={{ include "raftoral.founders" . }}
+# The top of a volume belongs to root, and may have lost+found.
+- --data-dir=/data/node
+- --memory={{ .Values.memory }}
+- --log-level={{ .Values.log.level }}
+- --log-format={{ .Values.log.format }}
+- --http-host={{ $name }}
+- --http-host={{ $name }}.{{ .Release.Namespace }}
+- --http-host={{ $name }}.{{ .Release.Namespace }}.svc
+- --http-host={{ include "raftoral.serviceHost" . }}
+{{- include "raftoral.flags" (dict "http-host" .Values.httpHosts) }}
+{{- if .Values.tls.secret }}
+- --tls-cert=/etc/raftoral/tls/tls.crt
+- --tls-key=/etc/raftoral/tls/tls.key
+- --tls-ca=/etc/raftoral/tls/ca.crt
+- --tls-client-auth={{ .Values.tls.clientAuth }}
+{{- end }}
+{{- if .Values.access.secret }}
+- --access-file=/etc/raftoral/access/access
+- --cluster-token-file=/etc/raftoral/access/cluster.token
+{{- end }}
+{{- with .Values.oidc }}
+{{- include "raftoral.flags" (dict "oidc-issuer" .issuer "oidc-audience" .audiences "oidc-client-id" .clientID "oidc-scope" .scopes) }}
+{{- if .jwksSecret }}
+- --jwks-file=/etc/raftoral/jwks/jwks.json
+{{- end }}
+{{- if .caSecret }}
+- --oidc-ca=/etc/raftoral/oidc-ca/ca.crt
+{{- end }}
+{{- if .credentialsSecret }}
+- --oidc-client-secret-file=/etc/raftoral/oidc-client/client-secret
+{{- end }}
+{{- end }}
+{{- if .Values.audit.enabled }}
+- --audit-log=-
+{{- end }}
+{{- with .Values.archive }}
+{{- if .location }}
+{{- include "raftoral.flags" (dict "archive" .location "archive-keep" .keep "archive-lag-max" .lagMax) }}
+{{- include "raftoral.archiveKeyFlags" . }}
+{{- end }}
+{{- end }}
+{{- range .Values.extraArgs }}
+- {{ quote . }}
+{{- end }}
+{{- end }}

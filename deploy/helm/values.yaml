@@ -1,0 +1,138 @@
+# docs/operating/kubernetes.md explains the chart. Values that end in "secret" name Secrets in the release's namespace.
+
+image:
+  # Required. Build the Dockerfile, and push the image to your registry.
+  repository: ""
+  # Default: the chart's version.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# 3 or 4 nodes survive the loss of one, and 5 the loss of two. 1 is for trials and restores.
+replicas: 3
+
+# Kubernetes does not let an upgrade change these two.
+storage:
+  size: 20Gi
+  # Default: the default storage class.
+  className: ""
+
+# The node's --memory. Request more: open calls and the kernel's page cache come on top.
+memory: 1Gi
+resources:
+  requests: {cpu: "1", memory: 1536Mi}
+
+# Whether pods keep apart: required, preferred or none. Required zones need a zone label on the machines.
+spread:
+  machines: required
+  zones: preferred
+
+# The service of the ready pods, for workers, clients and the web UI.
+service:
+  type: ClusterIP
+  port: 7233
+  annotations: {}
+# Names by which browsers reach the nodes besides those of the service, such as that of an Ingress.
+httpHosts: []
+clusterDomain: cluster.local
+# Listen on IPv6, too.
+ipv6: false
+
+tls:
+  # Has the keys tls.crt, tls.key and ca.crt.
+  secret: ""
+  # Whether clients need a certificate: none, optional or required.
+  clientAuth: none
+
+access:
+  # Has the keys access (the access file) and cluster.token.
+  secret: ""
+  # Has the key token, with the role admin. Only the job that removes members gets it.
+  adminTokenSecret: ""
+
+# Single sign-on. It needs access.secret.
+oidc:
+  issuer: ""
+  audiences: []
+  # Has the key jwks.json, for keys that the nodes do not fetch from the issuer.
+  jwksSecret: ""
+  # Has the key ca.crt, for an issuer with a private CA.
+  caSecret: ""
+  # These are for signing in to the web UI.
+  clientID: ""
+  scopes: []
+  # Has the key client-secret.
+  credentialsSecret: ""
+
+# Write the audit log to standard output.
+audit:
+  enabled: false
+
+archive:
+  # s3://BUCKET/PREFIX, or a folder of extraVolumeMounts that all pods share.
+  location: ""
+  # Has the key archive.key. Without it, set plain.
+  keySecret: ""
+  plain: false
+  # Its keys become variables, such as AWS_ACCESS_KEY_ID and AWS_REGION.
+  environmentSecret: ""
+  # --archive-keep and --archive-lag-max, such as 7d and 30s.
+  keep: ""
+  lagMax: ""
+
+# Fills the empty volume of a release with one replica. Set either file or archive.
+restore:
+  # The path of a backup within extraVolumeMounts.
+  file: ""
+  # The location of the old cluster's archive. It is read with the secrets under archive.
+  archive: ""
+  # The time in that archive. Default: its end.
+  at: ""
+  pauseSchedules: false
+
+# After each upgrade and rollback, a job removes the members that are beyond replicas.
+removeMembers:
+  enabled: true
+  podAnnotations: {}
+
+# For the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  interval: 10s
+  labels: {}
+
+log:
+  level: info
+  format: json
+
+# A node whose event loop stands still for about this long is killed.
+frozenSeconds: 10
+
+serviceAccount:
+  # Default: the chart creates one, without any permission.
+  name: ""
+  annotations: {}
+
+# Further flags of 'raftoral serve', such as --allow-url=PATTERN.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+fullnameOverride: ""
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 5001
+  runAsGroup: 5001
+  fsGroup: 5001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}

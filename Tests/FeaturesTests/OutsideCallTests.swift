@@ -6,10 +6,12 @@ import XCTest
 @testable import RaftoralFeatures
 
 extension CallLine {
-    fileprivate func add(_ count: Int, to origin: String, path: (Int) -> String = { _ in "in" }) {
+    fileprivate func add(
+        _ count: Int, to origin: String, of namespace: UInt32 = 0, path: (Int) -> String = { _ in "in" }
+    ) {
         for number in 0..<count {
             let attempt = NexusAttempt(target: nil, dueMilliseconds: 0, load: { _ in }, finish: { _, _ in })
-            attempt.path = path(number)
+            (attempt.path, attempt.namespace) = (path(number), namespace)
             add(attempt, to: origin)
         }
     }
@@ -62,6 +64,21 @@ final class OutsideCallTests: XCTestCase {
             line.add(100, to: "shop")
             XCTAssertEqual(line.answerOnce(second: 2), [1, 16])
         }
+    }
+
+    func testNamespacesWithoutACallGetTheSpareSlots() {
+        let line = CallLine()
+        for number in 0..<300 { line.add(1, to: "\(number)") }
+        XCTAssertEqual(line.takeAll().count, CallLine.outsideCallCountMax)
+        for namespace in UInt32(1)...20 { line.add(5, to: "0", of: namespace) }
+        XCTAssertEqual(line.takeAll().map(\.attempt.namespace), Array(1...UInt32(CallLine.spareCallCountMax)))
+    }
+
+    func testNamespacesShareAServerHoweverManyPathsTheyCall() {
+        let line = CallLine()
+        line.add(100, to: "shop") { "orders/\($0)" }
+        line.add(100, to: "shop", of: 1)
+        XCTAssertEqual(line.takeAll().count { $0.attempt.namespace == 1 }, CallLine.originCallCountMax / 2)
     }
 
     func testTheMemoryOfCallsIsBounded() {

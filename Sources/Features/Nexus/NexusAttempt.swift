@@ -29,6 +29,8 @@ final class NexusAttempt {
     let dueMilliseconds: Int64
     /// The path of a callback, or the service and the operation, tells the receivers behind one server apart.
     var path = ""
+    /// The number of the caller's namespace.
+    var namespace: UInt32 = 0
     /// Nobody needs the attempt any more.
     private(set) var isWithdrawn = false
     private(set) var isTaken = false

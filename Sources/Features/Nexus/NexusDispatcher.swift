@@ -211,7 +211,7 @@ final class NexusDispatcher: EffectJob {
             target: target(of: lane), dueMilliseconds: row.position.dueMilliseconds,
             load: { [weak self] body in self?.load(open, body) },
             finish: { [weak self] outcome, completion in self?.finish(open, outcome.bounded, completion) })
-        attempt.path = row.path
+        (attempt.path, attempt.namespace) = (row.path, lane.key.namespace)
         open.attempt = attempt
         opens[row.position.run, default: []].append(open)
         open.count(1)

@@ -1,13 +1,17 @@
 import DequeModule
 import RaftoralBase
+import RaftoralEngine
 
-/// Decides which attempt may call its URL next. Servers take turns, and so do the paths of a server.
+/// Decides which attempt may call its URL next. The namespace with the fewest calls under way goes first. Among equals, servers take
+/// turns, and so do the paths of a server.
 ///
 /// A receiver that does not answer holds each slot until the timeout. So the last slots, of the node and of each server, are kept for
 /// receivers that have answered, and for those that have no call under way.
 final class CallLine {
     /// Calls to URLs that are under way at once. Further ones wait.
     static let outsideCallCountMax = 256
+    /// Calls to URLs beyond all other limits. Only a namespace without a call under way gets one.
+    static let spareCallCountMax = 8
     /// With so many calls to URLs under way, only a server without a call gets one.
     static let answeringCallCountMax = 192
     /// With so many calls to URLs under way, a receiver that has not answered gets no second one. Also the calls to servers whose last
@@ -31,6 +35,7 @@ final class CallLine {
         fileprivate let path: Path
         fileprivate let startedAt: Nanoseconds
         fileprivate let isToSilent: Bool
+        fileprivate var isSpare = false
         /// A call counts as the largest request and response until its request is known.
         fileprivate var byteCount = 2 * NexusCall.responseByteCountMax
 
@@ -63,12 +68,15 @@ final class CallLine {
 
     fileprivate final class Path {
         let name: String
+        let namespace: UInt32
         let route: Route
         /// Some of these attempts may be withdrawn.
         var attempts: Deque<NexusAttempt> = []
         var (withdrawnCount, openCount, hasAnswered, isInLine) = (0, 0, false, false)
 
-        init(_ name: String, _ route: Route) { (self.name, self.route) = (name, route) }
+        init(_ name: String, of namespace: UInt32, _ route: Route) {
+            (self.name, self.namespace, self.route) = (name, namespace, route)
+        }
     }
 
     private var origins: [String: Origin] = [:]
@@ -78,11 +86,15 @@ final class CallLine {
     private(set) var openCount = 0
     private var silentCount = 0
     private var byteCount = 0
+    private var spareCount = 0
+    /// The calls under way, and the paths in line, of each namespace that has any.
+    private var openCounts: [UInt32: Int] = [:]
+    private var pathCounts: [UInt32: Int] = [:]
 
     func add(_ attempt: NexusAttempt, to name: String) {
         let origin = origins[name] ?? Origin(name, isSilent: silentNames.contains(name))
         origins[name] = origin
-        let path = origin.path(attempt.path)
+        let path = origin.path(of: attempt)
         path.attempts.append(attempt)
         attempt.onWithdrawal = { [weak path] in
             guard let path else { return }
@@ -95,24 +107,17 @@ final class CallLine {
         if origin.line.isEmpty { line.append(origin) }
         origin.line.append(path)
         path.isInLine = true
+        pathCounts.add(1, to: path.namespace)
     }
 
     /// Returns nil if no attempt may call now. That changes with `add`, `shrink` and `end`, and with time.
     func next(now: Nanoseconds) -> Call? {
-        guard openCount < Self.outsideCallCountMax,
-            byteCount + 2 * NexusCall.responseByteCountMax <= Self.outsideByteCountMax
-        else { return nil }
-        var place = 0
-        while place < line.count {
+        while let (place, turn) = choose(now: now) {
             let origin = line[place]
-            guard hasRoom(origin, now: now), let turn = origin.line.firstIndex(where: { hasRoom($0, of: origin) })
-            else {
-                place += 1
-                continue
-            }
             let path = origin.line.remove(at: turn)
             let attempt = path.attempts.popFirst()
             if path.attempts.isEmpty { path.isInLine = false } else { origin.line.append(path) }
+            if !path.isInLine { pathCounts.add(-1, to: path.namespace) }
             line.remove(at: place)
             if !origin.line.isEmpty { line.append(origin) }
             guard let attempt else {
@@ -120,11 +125,36 @@ final class CallLine {
                 continue
             }
             let call = Call(attempt, origin, path, now: now)
+            call.isSpare = !(hasFreeSlot && hasRoom(origin, now: now) && hasRoom(path, of: origin))
             origin.startTimes.append(now)
             count(call, 1)
             return call
         }
         return nil
+    }
+
+    /// Returns the place of a server in the node's line, and that of a path in the server's line.
+    private func choose(now: Nanoseconds) -> (place: Int, turn: Int)? {
+        guard let fewest = pathCounts.keys.lazy.map({ self.openCounts[$0] ?? 0 }).min() else { return nil }
+        let hasSpare = fewest == 0 && spareCount < Self.spareCallCountMax
+        guard hasFreeSlot || hasSpare else { return nil }
+        var (best, bestCount): ((place: Int, turn: Int)?, Int) = (nil, .max)
+        for (place, origin) in line.enumerated() {
+            let isOpen = hasFreeSlot && hasRoom(origin, now: now)
+            guard isOpen || hasSpare else { continue }
+            for (turn, path) in origin.line.enumerated() {
+                let count = openCounts[path.namespace] ?? 0
+                guard count < bestCount, count == 0 && hasSpare || isOpen && hasRoom(path, of: origin) else { continue }
+                (best, bestCount) = ((place, turn), count)
+                if count == fewest { return best }
+            }
+        }
+        return best
+    }
+
+    private var hasFreeSlot: Bool {
+        openCount < Self.outsideCallCountMax
+            && byteCount + 2 * NexusCall.responseByteCountMax <= Self.outsideByteCountMax
     }
 
     private func hasRoom(_ origin: Origin, now: Nanoseconds) -> Bool {
@@ -166,6 +196,8 @@ final class CallLine {
         byteCount += change * call.byteCount
         call.path.openCount += change
         call.path.route.openCount += change
+        openCounts.add(change, to: call.path.namespace)
+        if call.isSpare { spareCount += change }
         if call.isToSilent { silentCount += change }
     }
 
@@ -179,11 +211,12 @@ final class CallLine {
 }
 
 extension CallLine.Origin {
-    fileprivate func path(_ name: String) -> CallLine.Path {
+    fileprivate func path(of attempt: NexusAttempt) -> CallLine.Path {
+        let name = "\(attempt.namespace) \(attempt.path)"
         if let path = paths[name] { return path }
-        let pattern = NexusAttempt.route(of: name)
+        let pattern = NexusAttempt.route(of: attempt.path)
         let route = routes[pattern] ?? CallLine.Route(pattern)
-        let path = CallLine.Path(name, route)
+        let path = CallLine.Path(name, of: attempt.namespace, route)
         (routes[pattern], paths[name]) = (route, path)
         route.pathCount += 1
         return path

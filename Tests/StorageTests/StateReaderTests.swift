@@ -116,6 +116,20 @@ final class StateReaderTests: XCTestCase {
         XCTAssertEqual(bench.checkpoints, [1, 3])
     }
 
+    func test_tenantsTakeTurnsAtTheSpareReaderWhileAnotherHoldsTheRest() throws {
+        let bench = try Bench()
+        defer { bench.close() }
+        for _ in 0..<StateLimits().scanCountMax { bench.readForever(until: Cancellation(tenant: 1)) { _ in } }
+        var served: [UInt32] = []
+        for tenant: UInt32 in [1, 2, 2, 2, 2, 3, 3] {
+            bench.store.read(after: 0, until: Cancellation(tenant: tenant), { _ throws(StorageError) in 0 }) { _ in
+                served.append(tenant)
+            }
+        }
+        bench.wait(until: { served.count == 6 })
+        XCTAssertEqual(served, [2, 2, 3, 2, 3, 2])
+    }
+
     func test_closingEndsALongRead() throws {
         let bench = try Bench()
         var result: Result<Int64, StorageError>?

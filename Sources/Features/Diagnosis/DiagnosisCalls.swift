@@ -87,7 +87,7 @@ struct DiagnosisCalls {
         Pollers.ask(workflows, detailing: name) { pollers in
             // A node whose disk is full cannot store its newest runs, and still has to say so.
             workflows.runs.scan(
-                for: call, mayBeStale: true,
+                for: call, of: namespaces.count == 1 ? namespaces.first : nil, mayBeStale: true,
                 { [group = workflows.group.id] database throws(StorageError) in
                     try query(try WaitSurvey(of: namespaces, pollers, group: group, database))
                 }, completion: completion)

@@ -103,7 +103,7 @@ package struct QueueCalls: FeatureCalls {
     func listLimits(_ call: any ServiceCall, _ request: ListLimitsRequest) {
         workflows.read(request.namespaceName, for: call) { namespace in
             let (number, limits) = (namespace.number, namespace.record.queues.flatMap(namespace.usages))
-            workflows.runs.scan(for: call) { database throws(StorageError) in
+            workflows.runs.scan(for: call, of: number) { database throws(StorageError) in
                 var limits = limits
                 for (place, usage) in limits.enumerated() where !usage.limit.taskQueue.isEmpty {
                     let count = try database.number(

@@ -55,7 +55,7 @@ final class ResetProposal {
             let children = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID)
             guard !children.isEmpty else { return completion() }
             let chains = chains(beside: base)
-            workflows.runs.scan(for: call) { database throws(StorageError) in
+            workflows.runs.scan(for: call, of: base.namespace?.number) { database throws(StorageError) in
                 try children.map { child throws(StorageError) in try chains.lastRunID(of: child, in: database) }
             } completion: { [self] lastIDs in
                 for (child, lastID) in zip(children, lastIDs) where lastID != child.runID {
@@ -82,7 +82,7 @@ final class ResetProposal {
         workflows.runs.lookUp(.workflow(id: id, runID: next), in: namespace, for: call) { [self] run in
             if let run { return collect(run, isBase: false) }
             let (chains, state) = (chains(beside: former), former.state)
-            workflows.runs.scan(for: call) { database throws(StorageError) in
+            workflows.runs.scan(for: call, of: former.namespace?.number) { database throws(StorageError) in
                 try chains.runID(after: state, in: database)
             } completion: { [self] later in
                 if let later { collect(.init(workflowID: id, runID: later)) } else { propose(upTo: nil) }

@@ -84,7 +84,8 @@ extension ScheduleCalls {
             guard let condition = call.accept(parsed) else { return }
             let (number, zones) = (Int64(namespace.number), workflows.engine.zones)
             let suspects = Self.nearMisses(in: text, registered: registered)
-            workflows.runs.scan(for: call) { database throws(StorageError) -> Result<[UInt8], FilterProblem> in
+            workflows.runs.scan(for: call, of: namespace.number) {
+                database throws(StorageError) -> Result<[UInt8], FilterProblem> in
                 // Schedules may have attributes that nobody has registered.
                 for (name, meant) in suspects {
                     let users: SQL =

@@ -199,7 +199,8 @@ struct ScheduleCalls {
         }
         read(request.scheduleID, in: request.namespaceName, for: call) { schedule, engine in
             let (zones, rules) = (engine.zones, engine.rules)
-            workflows.runs.scan(for: call) { _ throws(StorageError) -> [Temporal.Timestamp]? in
+            workflows.runs.scan(for: call, of: engine.namespaces[request.namespaceName]?.number) {
+                _ throws(StorageError) -> [Temporal.Timestamp]? in
                 var times = schedule.times(schedule.definition.spec, zones, rules)
                 times.leftStepCount *= 200
                 let found = times.list(after: start, through: end, count: Self.matchingTimeCountMax)

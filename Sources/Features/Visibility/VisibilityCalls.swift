@@ -103,7 +103,8 @@ struct VisibilityCalls {
                 namespace: kind.section(of: namespace.number),
                 expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
                 registered: namespace.record.searchAttributes, group: workflows.group.id, pollers: pollers)
-            workflows.runs.scan(for: call) { database throws(StorageError) -> Result<Output, FilterProblem> in
+            workflows.runs.scan(for: call, of: namespace.number) {
+                database throws(StorageError) -> Result<Output, FilterProblem> in
                 let search = RunSearch(database, scope)
                 switch try search.condition(filter) {
                 case .success(let condition): return .success(try query(search, condition))

@@ -149,13 +149,14 @@ package final class Runs {
     /// Runs a query that may take long, on another thread. It sees every run as this node has applied it, and ends when the caller
     /// has gone.
     /// - Parameter mayBeStale: while this node's disk has a problem, what the store has already will do.
+    /// - Parameter namespace: whose turn the query takes; nil for the work of admins.
     package func scan<Output: Sendable>(
-        for call: any ServiceCall, mayBeStale: Bool = false,
+        for call: any ServiceCall, of namespace: Namespace.Number? = nil, mayBeStale: Bool = false,
         _ query: @escaping @Sendable (StateDatabase) throws(StorageError) -> Output,
         completion: @escaping (Output) -> Void
     ) {
         guard !call.isCancelled else { return }
-        let (cancellation, milliseconds) = (Cancellation(), group.node.limits.node.listMillisecondsMax)
+        let (cancellation, milliseconds) = (Cancellation(tenant: namespace), group.node.limits.node.listMillisecondsMax)
         let timer = group.node.clock.schedule(after: .milliseconds(milliseconds)) {
             cancellation.set()
             call.fail(

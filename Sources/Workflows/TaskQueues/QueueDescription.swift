@@ -16,7 +16,7 @@ extension Workflows {
     ) {
         let unread = queues.map { $0.isInMemory ? nil : (key: $0.queue.key, filter: $0.filter) }
         guard unread.contains(where: { $0 != nil }) else { return completion(queues) }
-        runs.scan(for: call) { database throws(StorageError) in
+        runs.scan(for: call, of: queues.first?.queue.key.namespace) { database throws(StorageError) in
             try unread.map { queue throws(StorageError) in
                 try queue.map { queue throws(StorageError) in
                     try StoredTask.backlog(of: queue.key, queue.filter, in: database)

@@ -25,7 +25,7 @@ struct CallbackResends {
         }
         workflows.read(request.namespaceName, for: call) { namespace in
             let (number, group) = (namespace.number, workflows.group.id)
-            workflows.runs.scan(for: call) { database throws(StorageError) in
+            workflows.runs.scan(for: call, of: number) { database throws(StorageError) in
                 try Self.page(request, after: LogIndex(after), in: number, group, database)
             } completion: { page in
                 guard let page else {

@@ -33,7 +33,7 @@ SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter r
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
 .PHONY: program bench-archive everything fuzz public-api quick
-.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
+.PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-tenants bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
 help: ## this list
@@ -78,6 +78,10 @@ bench-workflows: build ## workflows, compared with Temporal's server and DBOS; R
 bench-soak: build ## MINUTES=30 of full load on one node: do rate, p99 and memory stay the same?
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/soak.py --minutes $(or $(MINUTES),30) --scale $(or $(SCALE),1)
+
+bench-tenants: build ## a quiet namespace beside a loud one, and a node under overload (3 minutes); ROWS="neighbour overload"
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/tenants.py $(ROWS)
 
 bench-archive: build ## loss, cost, extract and promotion (25 minutes, 45 GiB of disk); ROWS="loss rate", SCALE=0.01
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2

@@ -28,6 +28,7 @@
 //   -R RATE   begins at most so many runs a second           -S SECONDS  gives up without progress
 //   -r        starts with the policy REJECT_DUPLICATE        -t  prints figures for each tenth of the work
 //   -u        uses no sticky queue: each task has the whole history
+//   -O        keeps to the rate -R however many runs are open, and drops a run whose start finds the server overloaded
 //   -l        prints "started ID TIME" and "ended ID TIME" for each start and end that the server acknowledges
 #define _GNU_SOURCE
 #include <arpa/inet.h>
@@ -56,7 +57,7 @@ static const char *address, *namespace = "default", *prefix = "grow", *dataDirec
 static long total, first, activityCount = 3, payloadBytes = 1024, signalCount = 1250, width = 2000;
 static long concurrency = 200, pollerCount = 32, queueCount = 1, connectionCount = 8, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
-static bool rejectsDuplicates, showsTenths, logsAnswers, isSticky = true;
+static bool rejectsDuplicates, showsTenths, logsAnswers, isOpenLoop, isSticky = true;
 
 static void die(int code, const char *format, ...) {
   va_list arguments;
@@ -281,13 +282,15 @@ static int onData(nghttp2_session *session, uint8_t flags, int32_t stream, const
   return 0;
 }
 
+static bool isShed(Call *call) { return isOpenLoop && call->status == RESOURCE_EXHAUSTED && strstr(call->path, "/Start"); }
+
 /// A call that may succeed later is repeated for 5 s; after that it counts as refused.
 static int onClose(nghttp2_session *session, int32_t stream, uint32_t code, void *unused) {
   Call *call = nghttp2_session_get_stream_user_data(session, stream);
   if (!call) return 0;
   call->isOver = true;
   if (!call->handler) return 0;
-  if (call->status == RESOURCE_EXHAUSTED || call->status == UNAVAILABLE || call->status == DEADLINE_EXCEEDED) {
+  if (!isShed(call) && (call->status == RESOURCE_EXHAUSTED || call->status == UNAVAILABLE || call->status == DEADLINE_EXCEEDED)) {
     if (!call->firstFailure) call->firstFailure = now();
     if (now() < call->firstFailure + 5) {
       call->retryTime = now() + .5;
@@ -455,7 +458,7 @@ static const char *modeNames[] = {
 
 typedef struct { int stepCount; bool isSettled; } Run;
 static Run *runs;
-static long begunCount, doneCount, refusedCount, wrongCount, armedCount, stepCount;
+static long begunCount, doneCount, refusedCount, shedCount, wrongCount, armedCount, stepCount;
 static double lastProgress, dueTime, latestTimer;
 static char firstProblem[400], identity[48];
 
@@ -483,7 +486,7 @@ static bool isRefused(Call *call) {
   if (call->status == OK) return false;
   if (!*firstProblem)
     snprintf(firstProblem, sizeof firstProblem, "%s: status %d: %s", strrchr(call->path, '/') + 1, call->status, call->problem);
-  settle(call->run, &refusedCount);
+  settle(call->run, isShed(call) ? &shedCount : &refusedCount);
   return true;
 }
 
@@ -823,12 +826,17 @@ static bool drive(void) {
     }
   }
   dueTime = mode == TIMERS || mode == ALARMS ? now() + leadSeconds : 0;
-  bool isArmed = false;
+  bool isArmed = false, isOffering = isOpenLoop;
   for (lastProgress = now(); now() < (lastProgress > dueTime ? lastProgress : dueTime) + patience; turn()) {
     long passed = (mode == TIMERS ? armedCount : doneCount) + refusedCount;
     long allowed = runsPerSecond ? (now() - before.time) * runsPerSecond + 1 : total;
-    while (begunCount < total && begunCount < allowed && !refusedCount && (mode == DRAIN || mode == WORK || begunCount - passed < concurrency)) beginRun(first + begunCount++);
-    if (doneCount + refusedCount == begunCount && (refusedCount || begunCount == total)) break;
+    while (begunCount < total && begunCount < allowed && !refusedCount && (isOpenLoop || mode == DRAIN || mode == WORK || begunCount - passed < concurrency)) beginRun(first + begunCount++);
+    if (isOffering && begunCount == total) {
+      isOffering = false;
+      double seconds = now() - before.time;
+      printf("offered_per_second: %.1f\ndone_per_second_meanwhile: %.1f\n", total / seconds, doneCount / seconds);
+    }
+    if (doneCount + refusedCount + shedCount == begunCount && (refusedCount || begunCount == total)) break;
     if (mode != TIMERS || isArmed || armedCount < total) continue;
     // The figures are those of firing the timers and ending the runs.
     isArmed = true;
@@ -838,11 +846,11 @@ static bool drive(void) {
     longestStall = 0;
   }
   printf("done: %ld\nrefused: %ld\nstuck: %ld\nwrong: %ld\nretries: %ld\n", doneCount, refusedCount,
-         begunCount - doneCount - refusedCount, wrongCount, retryCount);
+         begunCount - doneCount - refusedCount - shedCount, wrongCount, retryCount);
   if (*firstProblem) printf("first_problem: %s\n", firstProblem);
   if (mode == TIMERS) printf("last_timer_after_seconds: %.1f\n", latestTimer);
   report(before, doneCount);
-  return doneCount == total && !wrongCount;
+  return doneCount + shedCount == total && !wrongCount;
 }
 
 // ---- Modes that read
@@ -967,7 +975,7 @@ static bool idle(void) {
 }
 
 int main(int count, char **arguments) {
-  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:o:p:q:s:w:x:D:N:P:R:S:W:lrtu")) != -1;) switch (option) {
+  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:o:p:q:s:w:x:D:N:P:R:S:W:lrtuO")) != -1;) switch (option) {
     case 'a': activityCount = atol(optarg); break;
     case 'b': payloadBytes = atol(optarg); break;
     case 'c': concurrency = atol(optarg); break;
@@ -985,6 +993,7 @@ int main(int count, char **arguments) {
     case 'R': runsPerSecond = atol(optarg); break;
     case 'S': patience = atol(optarg); break;
     case 'W': width = atol(optarg); break;
+    case 'O': isOpenLoop = true; break;
     case 'l': logsAnswers = true; break;
     case 'r': rejectsDuplicates = true; break;
     case 't': showsTenths = true; break;

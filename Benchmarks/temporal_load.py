@@ -45,10 +45,11 @@ def make_jwt(key_set: pathlib.Path) -> str:
 
 
 def load(
-    program: pathlib.Path, address: str, pids: Sequence[int], seconds: float, warm_up_seconds: float, at_once: int = AT_ONCE
+    program: pathlib.Path, address: str, pids: Sequence[int], seconds: float, warm_up_seconds: float, at_once: int = AT_ONCE,
+    options: Sequence[object] = (),
 ) -> dict[str, float]:
     """Fails if a workflow is lost or has a wrong result. Times are in milliseconds; `cpu` is that of `pids` for each workflow."""
-    text = run(program, "-a", "-c", at_once, "-d", seconds, "-w", warm_up_seconds, "-p", ",".join(map(str, pids)), address)
+    text = run(program, "-a", "-c", at_once, "-d", seconds, "-w", warm_up_seconds, "-p", ",".join(map(str, pids)), *options, address)
     found = re.search(
         r"(?P<rate>[\d.]+) workflows/s \((?P<count>[1-9]\d*) in.*p50 (?P<p50>[\d.]+) ms, p99 (?P<p99>[\d.]+) ms"
         r".* (?P<cpu>[\d.]+) ms a workflow",

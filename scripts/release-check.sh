@@ -85,9 +85,10 @@ benchmarks() {
     make deps-bench && make bench-raft && make bench-wire && make bench-cluster && make bench-durability && make bench-workflows &&
         make bench-growth SCALE=0.01 && make bench-archive SCALE=0.01
 }
+tenants() { make bench-tenants; }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover kubernetes ui seaweedfs jwt bounds address thread benchmarks soak)
+all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover kubernetes ui seaweedfs jwt bounds address thread benchmarks tenants soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

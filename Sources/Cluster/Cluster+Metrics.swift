@@ -31,6 +31,7 @@ extension Cluster {
         }
         for group in groups { collect(group, into: &exposition) }
         for service in services { service.collect(into: &exposition) }
+        router.admission.collect(into: &exposition)
         server.collect(into: &exposition)
         node.configuration.metrics.collect(into: &exposition)
     }

@@ -105,7 +105,7 @@ public final class Cluster {
             node: node, groups: groups, disk: disk, reconciler: reconciler, server: server, fence: fence)
         health = HealthService(node: node, readiness: readiness, server: server)
         router = Router(server: server, group: localGroup, environment: node.environment, limits: node.limits)
-        localGroup.fence = fence
+        (localGroup.fence, localGroup.admission) = (fence, router.admission)
         router.answers.lease = fence
         node.problems.add("archive") { [weak fence] in fence?.problem.map { [$0] } ?? [] }
     }
@@ -223,6 +223,7 @@ public final class Cluster {
         writes.start()
         isStartingWrites = false
         answerCallers()
+        localGroup.admitWaitingCalls(now: now)
         if node.phase != .stopped { for service in services { service.didTurn() } }
         stores.update()
         conditions.resume(now: now)

@@ -37,6 +37,8 @@ package struct RequestRefusal {
 package final class Route<Request: MethodRequest> {
     fileprivate let method: Method
     fileprivate let needsLease: Bool
+    fileprivate let kind: LoadKind?
+    fileprivate let countsForQuota: Bool
     fileprivate let handler: (any ServiceCall, Request) -> Void
     /// Runs on each node that the call passes, before it is forwarded or handled. False: the call has its answer.
     package var screen: ((any ServiceCall, Request) -> Bool)?
@@ -53,6 +55,7 @@ package final class Route<Request: MethodRequest> {
         self.method = method
         self.handler = handler
         needsLease = method.needsLease
+        (kind, countsForQuota) = (method.loadKind, method.countsForQuota)
         if method.node == .leader, method.path.hasPrefix("/temporal.") {
             timeoutMilliseconds = TimedCall.timeoutMillisecondsDefault
         }
@@ -61,8 +64,8 @@ package final class Route<Request: MethodRequest> {
 
 /// The one way into a node, for calls over gRPC and HTTP, calls that another node has forwarded, and calls within the process.
 ///
-/// A call passes these steps, as its row in proto/methods.toml says: role and request check (only over the wire), lease, protocol
-/// level, namespace, forwarding to the leader, handler. Confined to the loop.
+/// A call passes these steps, as its row in proto/methods.toml says: role, request check and quota (only over the wire), lease, protocol
+/// level, namespace, forwarding to the leader, admission (only over the wire), handler. Confined to the loop.
 package final class Router {
     package typealias RequestCheck = (UnsafeRawBufferPointer) -> RequestRefusal?
 
@@ -87,6 +90,7 @@ package final class Router {
 
     package let server: GRPCServer
     package let answers: AnswerGate
+    package let admission: Admission
     private var access: AccessControl?
     private let group: any RoutedGroup
     private let environment: Environment
@@ -108,6 +112,7 @@ package final class Router {
         self.environment = environment
         self.limits = limits
         answers = AnswerGate(clock: environment.clock, patience: .milliseconds(limits.node.proposalTimeoutMilliseconds))
+        admission = Admission(clock: environment.clock, limits: limits)
         leaderChannels = LeaderChannels(environment: environment, limits: limits.peerWire)
         serve { [unowned self] (call, forwarded: ForwardedCall) in
             let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
@@ -137,7 +142,10 @@ package final class Router {
         encodedRoutes[route.method.path] = { $0.receive($1, $2, route, check) }
         guard route.method.node == .leader else { return route }
         forwardedRoutes[route.method.path] = { router, call, bytes in
-            do { router.dispatch(router.guarded(call, route), try Request(decoding: bytes), route) } catch {
+            do {
+                router.dispatch(
+                    router.guarded(call, route), try Request(decoding: bytes), route, byteCount: bytes.count)
+            } catch {
                 call.fail(.invalidArgument, "\(error)")
             }
         }
@@ -152,12 +160,12 @@ package final class Router {
         do throws(DecodingFailure) {
             let request = try Request(decoding: bytes)
             guard let addNamespace = route.addNamespace, request.requestedNamespace.isEmpty else {
-                return admit(call, request, route)
+                return admit(call, request, route, byteCount: bytes.count)
             }
-            addNamespace(call, request) { [self] named in
+            addNamespace(call, request) { [self, byteCount = bytes.count] named in
                 // A refusal must not tell the name of another tenant's namespace.
                 let isOwn = caller(of: call, has: route.method.role, in: named.namespaceName)
-                admit(call, isOwn ? named : request, route)
+                admit(call, isOwn ? named : request, route, byteCount: byteCount)
             }
         } catch {
             if case .invalidText = error.reason, let request = rewriteTexts(route.method.path, Array(bytes)),
@@ -170,14 +178,15 @@ package final class Router {
     }
 
     @inline(__always)
-    private func admit<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+    private func admit<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>, byteCount: Int) {
         call.audited?.request = .decoded(request)
         if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) { return call.fail(refusal) }
+        if route.countsForQuota, !admission.tenants.charge(call, to: request.namespaceName) { return }
         let call = guarded(call, route)
         guard let timeout = route.timeoutMilliseconds, call.deadline == nil else {
-            return dispatch(call, request, route)
+            return dispatch(call, request, route, byteCount: byteCount)
         }
-        dispatch(TimedCall(call, timeoutMilliseconds: timeout, environment.clock), request, route)
+        dispatch(TimedCall(call, timeoutMilliseconds: timeout, environment.clock), request, route, byteCount: byteCount)
     }
 
     package func serve(stream path: String, _ handler: @escaping (ServerStream) -> Void) {
@@ -310,32 +319,39 @@ package final class Router {
             ? answers.guarding(call, acknowledges: route.method.acknowledges, abandon: route.abandon) : call
     }
 
-    private func dispatch<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
+    /// - Parameter byteCount: of the request; nil for a call that does not wait for admission.
+    private func dispatch<Request>(
+        _ call: any ServiceCall, _ request: Request, _ route: Route<Request>, byteCount: Int? = nil
+    ) {
         if route.needsLease, let lease = answers.lease, lease.problem != nil {
             return call.hold(while: { lease.problem }, until: lease.expectedUntil, environment.clock) { [self] in
-                if !call.isCancelled { dispatch(call, request, route) }
+                if !call.isCancelled { dispatch(call, request, route, byteCount: byteCount) }
             }
         }
         if route.method.level > 0, group.protocolLevel < route.method.level {
             return call.fail(.unavailable, "not before all nodes of the cluster run version \(Version.text) or later")
         }
-        if route.method.namespace == .existing, !request.requestedNamespace.isEmpty,
-            !hasNamespace(request.requestedNamespace)
-        {
+        let namespace = request.requestedNamespace
+        if route.method.namespace == .existing, !namespace.isEmpty, !hasNamespace(namespace) {
             // It may have been registered at another node a moment ago.
             return catchUp(call) { [self] in
-                guard hasNamespace(request.requestedNamespace) else {
-                    return call.failForUnknownNamespace(request.requestedNamespace)
-                }
-                dispatch(call, request, route)
+                guard hasNamespace(namespace) else { return call.failForUnknownNamespace(namespace) }
+                dispatch(call, request, route, byteCount: byteCount)
             }
         }
         guard route.screen?(call, request) ?? true else { return }
         if route.method.node == .leader, !group.isLeader { return forward(call, request, route) }
-        guard route.method.needsRuns, obstacleToRuns() != nil else { return route.handler(call, request) }
-        let deadline = environment.clock.now + .milliseconds(limits.node.proposalTimeoutMilliseconds)
-        call.hold(while: obstacleToRuns, until: deadline, environment.clock) { [self] in dispatch(call, request, route)
+        if route.method.needsRuns, obstacleToRuns() != nil {
+            let deadline = environment.clock.now + .milliseconds(limits.node.proposalTimeoutMilliseconds)
+            return call.hold(while: obstacleToRuns, until: deadline, environment.clock) { [self] in
+                dispatch(call, request, route, byteCount: byteCount)
+            }
         }
+        guard let kind = route.kind, let byteCount else { return route.handler(call, request) }
+        let name = namespace.isEmpty ? defaultNamespace : namespace
+        if admission.pass(kind, of: name, { route.handler(call, request) }) { return }
+        // The lease, the leader or the namespace may be gone after the wait.
+        admission.wait(call, kind, of: name, byteCount: byteCount) { [self] in dispatch(call, request, route) }
     }
 
     // MARK: - Forwarding
@@ -375,6 +391,7 @@ package final class Router {
     package func follow(leader: NodeID) { leaderChannels.follow(leader) }
 
     package func close() {
+        admission.close()
         answers.close()
         leaderChannels.close()
     }

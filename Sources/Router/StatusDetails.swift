@@ -3,7 +3,7 @@ import RaftoralTransport
 
 /// What an error tells programs besides its code and text: a `google.protobuf.Any`, sent within a `google.rpc.Status` in the
 /// trailer `grpc-status-details-bin`.
-package struct StatusDetails {
+package struct StatusDetails: Sendable {
     package let encoded: [UInt8]
 
     package init(encoded: [UInt8]) { self.encoded = encoded }
@@ -20,16 +20,22 @@ package struct StatusDetails {
         switch status.code {
         case .notFound: Self("temporal.api.errordetails.v1.NotFoundFailure", [])
         // A message that is too large is refused by its gRPC library, which knows no details.
-        case .resourceExhausted where !status.message.hasPrefix("grpc: "):
-            Self("temporal.api.errordetails.v1.ResourceExhaustedFailure", overload)
+        case .resourceExhausted where !status.message.hasPrefix("grpc: "): overloaded
         default: nil
         }
     }
 
     /// This failure has the scope SYSTEM and the cause SYSTEM_OVERLOADED.
-    private static let overload = FieldWriter.encode {
-        $0.varint(ExhaustedField.scope, 2)
-        $0.varint(ExhaustedField.cause, 3)
+    static let overloaded = exhausted(scope: 2, cause: 3)
+    /// This failure has the scope NAMESPACE and the cause RPS_LIMIT.
+    static let rateLimited = exhausted(scope: 1, cause: 1)
+
+    private static func exhausted(scope: UInt64, cause: UInt64) -> Self {
+        let failure = FieldWriter.encode {
+            $0.varint(ExhaustedField.scope, scope)
+            $0.varint(ExhaustedField.cause, cause)
+        }
+        return Self("temporal.api.errordetails.v1.ResourceExhaustedFailure", failure)
     }
 
     package static func namespaceNotFound(_ name: String) -> Self {

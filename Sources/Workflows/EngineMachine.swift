@@ -3,6 +3,7 @@ import RaftoralBase
 @_spi(Injected) import RaftoralCluster
 @_spi(Injected) import RaftoralEngine
 import RaftoralModel
+import RaftoralRouter
 import RaftoralRuntime
 import RaftoralStorage
 
@@ -30,6 +31,8 @@ package final class EngineMachine: StateMachine {
     /// What applied entries have led to, until `Workflows` takes it.
     var effects = DoubleBuffer<ExecutionEffect>()
     var runtimeEffects: [Effect] = []
+    /// It hears of each applied command, and has no influence on the state.
+    var admission: Admission?
     /// Only the simulator sets a probe.
     package var probe: CommandProbe?
     private var newestEffectCount = 0
@@ -136,6 +139,7 @@ package final class EngineMachine: StateMachine {
         case .own(let command):
             let (result, more) = engine.apply(command, context)
             proposed?.commandResult = result
+            admission?.observe(command)
             probe?.didApply(command, result)
             collect(more)
             if case .settings = command { hasUrgentChange = true }
@@ -145,6 +149,7 @@ package final class EngineMachine: StateMachine {
                 probe?.distort(command) ?? command, context, offers: offers, by: principal)
             probe?.didApplyExecution(command, result)
             proposed?.executionResult = result
+            admission?.observe(command, in: namespace)
             collect(more)
             if command.isStoredAtOnce { hasUrgentChange = true }
         }
@@ -274,6 +279,7 @@ package final class EngineMachine: StateMachine {
     // MARK: - Storing
 
     package var wantsStoring: Bool { hasUrgentChange || batches.wantsStoring(engine) }
+    package var isNearlyFull: Bool { batches.isNearlyFull(engine) }
 
     package func fill(_ batch: inout StateBatch) {
         if mustReplaceStored { batch.replacesMachine = true }

@@ -58,6 +58,9 @@ package final class Workflows: GroupService {
             call.respond(dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number))
         }
         router.hasNamespace = { [machine] in machine.engine.namespaces[$0] != nil }
+        router.admission.tenants.callsPerSecond = { [weak machine] in machine?.engine.namespaces[$0]?.callsPerSecondMax
+        }
+        machine.admission = router.admission
         router.catchUp = { [self] call, body in read(for: call) { _ in body() } }
         router.requestCheck = { path in PublicCall.checks[path].map { check in { check.refusal(of: $0) } } }
         router.obstacleToRuns = { [self] in node.phase == .stopped ? nil : conversionObstacle }

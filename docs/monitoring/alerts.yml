@@ -210,6 +210,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} refuses {{ $value }} calls per second with RESOURCE_EXHAUSTED"
           runbook: docs/operating/monitoring.md#raftoraloverloaded
+      - alert: RaftoralNamespaceRefused
+        expr: sum by (job, namespace, reason) (rate(raftoral_namespace_refused_calls_total[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} calls per second of namespace {{ $labels.namespace }} are refused for {{ $labels.reason }}"
+          runbook: docs/operating/monitoring.md#raftoralnamespacerefused
       - alert: RaftoralFailedProposals
         expr: rate(raftoral_proposals_failed_total[5m]) > 0.1
         for: 5m

@@ -12,6 +12,8 @@ final class LocalGroup: Group, RoutedGroup {
     let store: GroupStore?
     /// The membership has none.
     var fence: Fence?
+    /// The membership has none.
+    var admission: Admission?
 
     init(
         _ raft: RaftGroup, node: NodeContext, peers: PeerTable, disk: DiskMonitor, time: ClusterTime, store: GroupStore?
@@ -60,7 +62,7 @@ final class LocalGroup: Group, RoutedGroup {
         _ payload: [UInt8], _ proposal: AnyObject?, byteCountMax: Int,
         completion answer: @escaping CallerAnswer.Completion
     ) {
-        let completion = timed(answer) { $0.proposalEnded(after: $1, succeeded: $2) }
+        let completion = measured(commandByteCount: payload.count, answer)
         if let error = obstacle(toProposing: payload, byteCountMax) { return completion(.failure(error)) }
         if let proposal { raft.machine.anticipate(proposal) }
         node.proposalSequence += 1
@@ -98,7 +100,7 @@ final class LocalGroup: Group, RoutedGroup {
     // MARK: - Reads
 
     func readBarrier(completion answer: @escaping CallerAnswer.Completion) {
-        let completion = timed(answer) { $0.readEnded(after: $1, succeeded: $2) }
+        let completion = measured(commandByteCount: nil, answer)
         guard node.phase != .stopped else { return completion(.failure(.shuttingDown)) }
         if raft.damage != nil { return completion(.failure(.notConfirmed(raft.damageReason))) }
         if raft.injectedBugs.contains(.readsWithoutBarrier) { return completion(.success(())) }
@@ -129,15 +131,34 @@ final class LocalGroup: Group, RoutedGroup {
 
     private var deadline: Nanoseconds { node.clock.now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds) }
 
-    /// `completion`, after its time and outcome have been recorded.
-    private func timed(
-        _ completion: @escaping CallerAnswer.Completion,
-        record: @escaping (NodeMetrics, _ span: Nanoseconds, _ succeeded: Bool) -> Void
-    ) -> CallerAnswer.Completion {
-        { [node, start = node.clock.now] result in
+    /// Counts the work for its caller's namespace until it ends, and records its time and outcome before `completion` runs.
+    /// - Parameter commandByteCount: nil for a read.
+    private func measured(commandByteCount: Int?, _ completion: @escaping CallerAnswer.Completion)
+        -> CallerAnswer.Completion
+    {
+        let (ticket, isCommand) = (admission?.begin(byteCount: commandByteCount ?? 0), commandByteCount != nil)
+        return { [node, admission, start = node.clock.now] result in
             let succeeded = if case .success = result { true } else { false }
-            record(node.metrics, node.clock.now - start, succeeded)
-            completion(result)
+            let now = node.clock.now
+            if isCommand {
+                node.metrics.proposalEnded(after: now - start, succeeded: succeeded)
+            } else {
+                node.metrics.readEnded(after: now - start, succeeded: succeeded)
+            }
+            guard let ticket, let admission else { return completion(result) }
+            admission.end(ticket, isCommand: isCommand, time: succeeded ? (start, now) : nil)
+            if isCommand { completion(result) } else { admission.resume(ticket) { completion(result) } }
         }
+    }
+
+    // MARK: - Waiting calls
+
+    func admitWaitingCalls(now: Nanoseconds) {
+        if admission?.advance(now: now, intake) == true { node.requestTurn() }
+    }
+
+    private var intake: Admission.Intake {
+        guard leader != .none, takesCommands, isRunning else { return .broken }
+        return raft.isNearStoreLimit ? .storeIsBehind : .open
     }
 }

@@ -26,6 +26,13 @@ extension RaftGroup {
             || unstoredByteCount >= limits.node.unstoredByteCountMax
     }
 
+    /// What is left until commands are refused, or entries wait, is for the workflows that run already. The next batch ends this.
+    var isNearStoreLimit: Bool {
+        wantsStoring
+            && (appliedIndex - storedIndex >= limits.node.unstoredEntryCountMax / 2
+                || unstoredByteCount >= limits.node.unstoredByteCountMax / 2 || machine.isNearlyFull)
+    }
+
     /// The machine waits for its store, and the log in memory must not grow meanwhile.
     var isBehindLog: Bool {
         !unapplied.isEmpty

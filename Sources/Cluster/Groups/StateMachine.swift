@@ -31,6 +31,8 @@ package protocol StateMachine: AnyObject {
     var fence: FenceState { get }
     /// The next batch is not to wait for more changes.
     var wantsStoring: Bool { get }
+    /// `apply` will soon have to wait for the next batch.
+    var isNearlyFull: Bool { get }
     /// Adds what has changed since the last batch; everything, if the batch replaces the machine or the store has nothing yet.
     func fill(_ batch: inout StateBatch)
     /// The batch that was filled last is durable, and reads of the store see it.
@@ -76,6 +78,7 @@ extension StateMachine {
     package func lookAhead(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) {}
     package func anticipate(_ proposal: AnyObject) {}
     package func didStore() {}
+    package var isNearlyFull: Bool { false }
     package var fence: FenceState { FenceState() }
     package func didRewind(to index: LogIndex) {}
     /// The membership is small, and a node with a larger disk has to be able to join.

@@ -41,6 +41,12 @@ struct RunBatches {
         return count >= Self.changedCountPerBatch / 2 * 3 || byteCount > max(byteCountMax / 8 * 3, 4 << 20)
     }
 
+    /// This lies between the point at which a batch is wanted and `isFull`.
+    func isNearlyFull(_ engine: ExecutionMachine) -> Bool {
+        let (count, byteCount, byteCountMax) = engine.unstored
+        return count >= Self.changedCountPerBatch / 4 * 5 || byteCount > max(byteCountMax / 4, 3 << 20)
+    }
+
     mutating func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
         (outcome, milliseconds, hasMore) = (Outcome(), engine.newestMilliseconds, false)
         let (runs, expiries) = (engine.takeChangedRuns(), engine.namespaces.expiries(at: milliseconds))

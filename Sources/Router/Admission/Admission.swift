@@ -1,0 +1,233 @@
+import DequeModule
+import RaftoralBase
+import RaftoralTelemetry
+import RaftoralTransport
+
+/// Decides when the handler of a call runs, so that namespaces share the node, and starts yield to running workflows.
+///
+/// Behind this point everything is first come, first served: the loop, the log and `apply`. So each namespace may have the same window
+/// of commands and reads in flight, and its further calls wait here (docs/internals/decisions/0034-admission.md). Confined to the loop.
+package final class Admission {
+    /// The calls of a namespace keep to its window for this long after another namespace was active.
+    static let sharingMilliseconds: UInt64 = 5_000
+    /// The starts that the only active namespace may have in flight, unless its window is larger.
+    static let loneStartByteCount = 4 << 20
+    /// A call waits for its namespace's share for this long, or for half of its time. Then a poll proceeds, and a client is refused.
+    static let shareWaitMillisecondsMax: UInt64 = 5_000
+    /// A worker's report proceeds after this time, so that its task does not time out.
+    static let reportWaitMillisecondsMax: UInt64 = 250
+    /// Waiting calls of one namespace that proceed or are refused in one turn.
+    static let releasedCountPerTurnMax = 256
+
+    /// What the group can take.
+    package enum Intake {
+        case open
+        /// Further runs would soon make all entries wait for the state store.
+        case storeIsBehind
+        /// The group has no leader, or refuses commands. The handlers tell their callers why.
+        case broken
+    }
+
+    /// A command or a read in flight.
+    package struct Ticket {
+        fileprivate let tenant: Tenant
+        fileprivate let lane: Tenant.Lane
+        fileprivate let byteCount: Int
+    }
+
+    package let tenants: Tenants
+    private let clock: any Clock
+    private let waitingByteCountMax: Int
+    private var window = AdmissionWindow()
+    /// The call whose handler runs.
+    private var current: (tenant: Tenant, lane: Tenant.Lane)?
+    /// The tenants with waiting calls.
+    private var line: [Tenant] = []
+    private var waitingByteCount = 0
+    private var activeName: String?
+    /// Nil while only one namespace is active.
+    private var sharedUntil: Nanoseconds?
+    private var hasServedBacklog = false
+    /// Until this time, workers count as busy with tasks that had to wait.
+    private var backlogUntil: Nanoseconds = 0
+
+    package init(clock: any Clock, limits: Limits) {
+        self.clock = clock
+        waitingByteCountMax = Int(
+            clamping: max(limits.node.unstoredByteCountMax, UInt64(limits.largeMessageByteCountMax)))
+        tenants = Tenants(clock: clock, labelCountMax: limits.telemetry.labelSetCountPerFamilyMax)
+    }
+
+    // MARK: - Calls
+
+    /// Runs the handler and returns true if the namespace has room. Otherwise the call has to `wait`.
+    @inline(__always)
+    package func pass(_ kind: LoadKind, of namespace: String, _ handler: () -> Void) -> Bool {
+        let tenant = tenants[namespace]
+        let lane = tenant.lane(kind)
+        guard lane.waiting.isEmpty, hasRoom(in: lane, of: tenant) else { return false }
+        run(in: lane, of: tenant, handler)
+        return true
+    }
+
+    /// Calls `proceed` when it is the call's turn, unless the call is refused or cancelled before.
+    package func wait(
+        _ call: any ServiceCall, _ kind: LoadKind, of namespace: String, byteCount: Int, proceed: @escaping () -> Void
+    ) {
+        let (tenant, now) = (tenants[namespace], clock.now)
+        let (lane, byteCount) = (tenant.lane(kind), byteCount + AdmissionWindow.workOverheadByteCount)
+        guard makeRoom(forByteCount: byteCount, kind, of: tenant) else {
+            return kind.isRefusable ? refuse(call, of: tenant) : run(in: lane, of: tenant, proceed)
+        }
+        let patience = min(
+            .milliseconds(kind == .report ? Self.reportWaitMillisecondsMax : Self.shareWaitMillisecondsMax),
+            call.deadline.map { ($0 - min($0, now)) / 2 } ?? .max)
+        lane.waiting.append(
+            .init(call: call, byteCount: byteCount, arrival: now, expiry: now + patience, proceed: proceed))
+        tenant.waitingByteCount += byteCount
+        tenant.counts.waitingCount += 1
+        waitingByteCount += byteCount
+        if !tenant.isInLine { line.append(tenant) }
+        tenant.isInLine = true
+    }
+
+    @inline(__always)
+    private func hasRoom(in lane: Tenant.Lane, of tenant: Tenant) -> Bool {
+        if sharedUntil == nil {
+            guard lane.kind == .start else { return true }
+            // Only when starts flood the node while tasks wait do they compete with the namespace's own workers.
+            if lane.waiting.isEmpty || clock.now >= backlogUntil {
+                return lane.flyingByteCount < max(window.byteCount, Self.loneStartByteCount)
+            }
+        }
+        // No kind of call starves: an activity may wait for a workflow that it starts.
+        return lane.flyingByteCount == 0 || tenant.flyingByteCount < window.byteCount
+    }
+
+    @inline(__always)
+    private func run(in lane: Tenant.Lane, of tenant: Tenant, _ handler: () -> Void) {
+        current = (tenant, lane)
+        handler()
+        current = nil
+    }
+
+    /// Refuses the newest calls of the namespace that has the most waiting. False: the new call is the one that has to go.
+    private func makeRoom(forByteCount byteCount: Int, _ kind: LoadKind, of tenant: Tenant) -> Bool {
+        while waitingByteCount + byteCount > waitingByteCountMax {
+            let loudest = line.reduce(tenant) { $1.waitingByteCount > $0.waitingByteCount ? $1 : $0 }
+            let lane = loudest.starts.waiting.isEmpty ? loudest.requests : loudest.starts
+            if loudest === tenant, kind == .start || kind == lane.kind { return false }
+            guard let newest = lane.waiting.popLast() else { return false }
+            didRemove(newest, of: loudest)
+            refuse(newest.call, of: loudest)
+        }
+        return true
+    }
+
+    private func didRemove(_ waiting: Tenant.WaitingCall, of tenant: Tenant) {
+        waitingByteCount -= waiting.byteCount
+        tenant.waitingByteCount -= waiting.byteCount
+        tenant.counts.waitingCount -= 1
+        tenant.counts.waitedTime &+= clock.now - waiting.arrival
+    }
+
+    private func refuse(_ call: any ServiceCall, of tenant: Tenant) {
+        tenant.counts.overloadCount += 1
+        call.fail(tenant.overload, details: .overloaded)
+    }
+
+    // MARK: - The turn
+
+    /// Lets waiting calls proceed, and ends those that have waited too long. Returns true if it needs another turn at once.
+    package func advance(now: Nanoseconds, _ intake: @autoclosure () -> Intake) -> Bool {
+        if let end = sharedUntil, now >= end { sharedUntil = nil }
+        guard !line.isEmpty else { return false }
+        if hasServedBacklog {
+            (hasServedBacklog, backlogUntil) = (false, now + 2 * max(window.recentTime, window.targetTime))
+        }
+        let intake = intake()
+        var hasMore = false
+        for tenant in line {
+            var count = 0
+            while count < Self.releasedCountPerTurnMax, releaseCall(of: tenant, intake, now: now) { count += 1 }
+            if count == Self.releasedCountPerTurnMax { hasMore = true }
+            tenant.isInLine = tenant.waitingByteCount > 0
+        }
+        line.removeAll { !$0.isInLine }
+        return hasMore
+    }
+
+    /// False: all calls of the tenant continue to wait.
+    private func releaseCall(of tenant: Tenant, _ intake: Intake, now: Nanoseconds) -> Bool {
+        for lane in tenant.lanes {
+            guard let first = lane.waiting.first else { continue }
+            let isDue = intake == .broken || hasRoom(in: lane, of: tenant) && (intake == .open || lane.kind != .start)
+            guard isDue || now >= first.expiry || first.call.isCancelled else { continue }
+            didRemove(lane.waiting.removeFirst(), of: tenant)
+            if first.call.isCancelled { return true }
+            if isDue || !lane.kind.isRefusable {
+                run(in: lane, of: tenant, first.proceed)
+            } else {
+                refuse(first.call, of: tenant)
+            }
+            return true
+        }
+        return false
+    }
+
+    package func close() {
+        for tenant in line {
+            for lane in tenant.lanes {
+                while let waiting = lane.waiting.popFirst() {
+                    didRemove(waiting, of: tenant)
+                    waiting.call.fail(CommandError.shuttingDown)
+                }
+            }
+        }
+    }
+
+    // MARK: - Work in flight
+
+    /// Charges a command or a read to the call whose handler runs. Nil: the work is the node's own.
+    package func begin(byteCount: Int) -> Ticket? {
+        guard let (tenant, lane) = current else { return nil }
+        let byteCount = byteCount + AdmissionWindow.workOverheadByteCount
+        tenant.flyingByteCount += byteCount
+        lane.flyingByteCount += byteCount
+        noteActivity(of: tenant.name)
+        return Ticket(tenant: tenant, lane: lane, byteCount: byteCount)
+    }
+
+    /// - Parameter time: from when to when the work was in flight; nil if it has failed.
+    package func end(_ ticket: Ticket, isCommand: Bool, time: (start: Nanoseconds, end: Nanoseconds)?) {
+        ticket.tenant.flyingByteCount -= ticket.byteCount
+        ticket.lane.flyingByteCount -= ticket.byteCount
+        guard let time else { return }
+        window.record(
+            from: time.start, to: time.end, isCommand: isCommand,
+            isLight: ticket.tenant.flyingByteCount < AdmissionWindow.windowByteCountMin, isWanted: !line.isEmpty)
+    }
+
+    /// Charges what a handler does after its read to the same call.
+    package func resume(_ ticket: Ticket, _ handler: () -> Void) { run(in: ticket.lane, of: ticket.tenant, handler) }
+
+    /// The log tells each node about the namespaces whose callers use other nodes.
+    package func noteActivity(of namespace: String) {
+        guard activeName?.isExactly(namespace) != true else { return }
+        if activeName != nil { sharedUntil = clock.now + .milliseconds(Self.sharingMilliseconds) }
+        activeName = namespace
+    }
+
+    /// A worker has taken a task that had to wait for it.
+    package func noteBacklog() { hasServedBacklog = true }
+
+    package func collect(into exposition: inout Exposition) {
+        exposition.gauge(
+            "raftoral_admission_window_bytes", "The work that each namespace may have in flight.", window.byteCount)
+        exposition.gauge(
+            "raftoral_admission_target_seconds", "The time of commands above which the window shrinks.",
+            Double(window.targetTime) / 1e9)
+        exposition.gauge("raftoral_admission_shared", "1: several namespaces are active.", sharedUntil != nil)
+        tenants.collect(into: &exposition)
+    }
+}

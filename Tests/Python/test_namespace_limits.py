@@ -60,9 +60,9 @@ def test_payloads_pass_up_to_their_limit(p, size):
 @pytest.mark.parametrize(
     ("flag", "limit", "count", "size"),
     [
-        ("events", 100, 15, 60),
-        ("bytes", 64 * KIB, 1, 12 * KIB),
-        pytest.param("events", 204_800, 4_000, 60, marks=at_the_bound),
+        ("events", 100, 30, 60),
+        ("bytes", 64 * KIB, 1, 18 * KIB),
+        pytest.param("events", 204_800, 10_000, 60, marks=at_the_bound),
         pytest.param("bytes", 100 * MIB, 1, 2 * MIB - 4 * KIB, marks=at_the_bound),
     ],
 )

@@ -161,10 +161,12 @@ struct Resets {
         throws(ExecutionRejection)
     {
         let finishID = min(request.workflowTaskFinishEventID, chain[0].history.nextEventID)
+        let limits = chain[0].limits
         // The count leaves room for the events of the reset itself, and of the first workflow task.
         var count = finishID + 8 + Int64(request.postResetOperations.count)
+        let margin = min(64 << 10, Int(limits.historyByteCount) / 16)
         var byteCount =
-            chain[0].history.slice(from: 1, through: finishID).count + request.reason.utf8.count + (64 << 10)
+            chain[0].history.slice(from: 1, through: finishID).count + request.reason.utf8.count + margin
         for operation in request.postResetOperations { byteCount += operation.encoded().count }
         for run in chain {
             let isBase = run === chain[0]
@@ -185,7 +187,6 @@ struct Resets {
             count += Int64(run.state.bufferedEvents.count)
             byteCount += run.bufferedByteCount
         }
-        let limits = chain[0].limits
         guard count >= limits.eventCount || byteCount >= limits.historyByteCount else { return }
         throw .precondition(
             "the new run of workflow '\(chain[0].request.workflowID)' would begin with \(count) events of \(byteCount) bytes, "

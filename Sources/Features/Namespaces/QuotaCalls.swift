@@ -33,7 +33,7 @@ struct QuotaCalls {
             let sections = retention == 0 ? [] : RunKind.sections(of: namespace.number)
             // A scan waits for a batch, which also frees the bytes of the runs that were deleted before this call.
             workflows.runs.scan(
-                for: call, mayBeStale: true,
+                for: call, of: namespace.number, mayBeStale: true,
                 { (database: StateDatabase) throws(StorageError) -> Int64 in
                     var count: Int64 = 0
                     for section in sections {

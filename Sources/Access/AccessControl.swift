@@ -142,13 +142,20 @@ public final class AccessControl: @unchecked Sendable {
         return GRPCStatus(.unauthenticated, "\(reason) for \(caller.path)")
     }
 
-    package func name(of caller: Caller) -> String? { principal(of: caller)?.name }
+    package func name(of caller: Caller) -> String? {
+        principal(of: caller)?.name ?? lock.withLock { bearer(of: caller)?.rights.caller?.name }
+    }
 
-    /// Names the caller by its token, or else by its certificate. A call keeps its name when its token expires.
+    /// Names the caller by its token, or else by its certificate. An expired token names nobody: whoever is let in
+    /// by another rule could otherwise act in the name of its owner.
     package func principal(of caller: Caller) -> CallerName? {
         lock.lock()
         defer { lock.unlock() }
-        if let named = (Bearer.of(caller.authorization?.finding) ?? bearer(of: caller))?.rights.caller { return named }
+        if let bearer = Bearer.of(caller.authorization?.finding) ?? bearer(of: caller), bearer.rights.refusal == nil,
+            let named = bearer.rights.caller
+        {
+            return named
+        }
         guard var name = caller.identity.names.first else { return nil }
         for rule in rules.policy?.rules ?? [] {
             if case .certificate(let owner) = rule.subject, caller.identity.names.contains(where: owner.isExactly) {

@@ -74,6 +74,9 @@ package final class AuditTrail: Auditor {
         // The key for a JWT may have arrived during the call.
         let name = call.name ?? name(of: call.caller)
         var fields: AuditLine.Fields = [("caller", name?.name ?? ""), ("callerType", name?.kind.rawValue ?? "none")]
+        if name == nil, code == .unauthenticated, let owner = node.configuration.access?.name(of: call.caller) {
+            fields = [("caller", owner), ("callerType", "expired")]
+        }
         if let name, name.displayName != name.name { fields.append(("callerDisplayName", name.displayName)) }
         fields.append(("address", call.caller.remoteAddress.description))
         fields.append(("protocol", call.isHTTP ? "http" : "grpc"))

@@ -40,7 +40,8 @@ final class TokenTimeTests: XCTestCase {
         for (time, code) in [(86_399_999, nil), (86_400_000, GRPCCode.unauthenticated), (5, nil)] {
             now = Int64(time)
             XCTAssertEqual(access.refusal(of: ada, needing: .reader)?.code, code)
-            XCTAssertEqual(access.principal(of: ada), CallerName(.token, "ada"))
+            XCTAssertEqual(access.principal(of: ada), code == nil ? CallerName(.token, "ada") : nil)
+            XCTAssertEqual(access.name(of: ada), "ada")
         }
         XCTAssertEqual(try control().refusal(of: ada, needing: .reader)?.code, .unauthenticated)
     }

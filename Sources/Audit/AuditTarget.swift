@@ -42,7 +42,13 @@ struct AuditTarget {
                 fields.insert(("namespace", defaultNamespace), at: 0)
             }
         }
+        let askedCount = fields.count
         add(answered, in: call.answer ?? [])
+        // A namespace that was deleted by its id is answered as `NAME-deleted-SUFFIX`, and people search for its name.
+        for place in askedCount..<fields.count where fields[place].key == "namespace" {
+            let parts = fields[place].value.split(separator: "-", omittingEmptySubsequences: false)
+            fields[place].value = parts.dropLast(2).joined(separator: "-")
+        }
         return fields
     }
 

@@ -31,10 +31,10 @@ def player(node, name, scene, kind=Player):
     return kind(caller(node, name).channel, scene)
 
 
-def await_level(node):
+def await_level(client):
     """This call needs protocol level 8."""
     resend = "/api/rpc/raftoral.DiagnosisService/ResendCallbacks"
-    wait_for("protocol level 8", lambda: caller(node, "root").by_http("POST", resend)[0] != 503)
+    wait_for("protocol level 8", lambda: client.by_http("POST", resend)[0] != 503)
 
 
 def put(node, key):

@@ -9,14 +9,15 @@ import tomllib
 import pytest
 import raftoral_pb2 as pb
 import raftoral_pb2_grpc as rpc
-from audited import Trail, await_level, caller, flags, player
+from audited import Trail, await_level, caller, flags, parse, player
 from http_client import NAMESPACE, PUT, Raw, head, send
+from jwt_issuer import Issuer, Key
 from nexus_player import NexusPlayer
 from nodes import PATIENCE, Processes, failure, json_payload, leader_and_followers, wait_for
 from public_api import REPOSITORY, new
-from temporal_player import command, payloads
+from temporal_player import Player, command, payloads
 from temporalio.api.enums.v1 import EventType
-from tenant_sweep import ID, all_methods, fill
+from tenant_sweep import ID, Tenant, all_methods, fill
 from test_http_access import bearer, lines, logged
 
 TABLE = tomllib.loads((REPOSITORY / "proto/methods.toml").read_text())
@@ -30,7 +31,7 @@ def pair(program, tmp_path_factory):
     processes = Processes(program, folder)
     try:
         leader, (follower,) = leader_and_followers(processes.cluster(2, "--audit-log", "audit", *flags(folder)))
-        await_level(follower)
+        await_level(caller(follower, "root"))
         yield folder / "audit", follower, leader
     finally:
         processes.end_all()
@@ -141,6 +142,22 @@ def test_bad_requests_leave_a_line_without_their_content(follower, trail):
     ]
 
 
+@pytest.mark.parametrize("quota", ["max-running", "max-calls-per-second"])
+def test_a_call_beyond_a_quota_leaves_one_line(processes, tmp_path, follower, trail, quota):
+    (tmp_path / "root").write_text("secret-of-root")
+    assert processes.run("namespace", "create", quota, f"--{quota}", 1, "--address", follower.address, "--token-file", "root")[0] == 0
+    trail.take()
+    ada, ids = player(follower, "ada", quota), []
+
+    def is_refused():
+        ids.append(f"w{len(ids)}")
+        return hasattr(ada.attempt("StartWorkflowExecution", **ada.start_request(namespace=quota, workflow_id=ids[-1])), "code")
+
+    wait_for("a refusal", is_refused)
+    found = trail.take()
+    assert ([line["target"]["workflowId"] for line in found], found[-1]["outcome"]) == (ids, "RESOURCE_EXHAUSTED")
+
+
 def test_names_are_cut_and_stay_text(follower, trail):
     text = '\x1b\n"\x9b\u202eü' * 5000
     names = {"workflow_id": text, "workflow_type": {"name": text}, "task_queue": {"name": text}, "signal_name": text}
@@ -179,7 +196,7 @@ def test_the_paths_of_nexus_leave_a_line(follower, trail):
 
 def test_without_the_flag_administrative_changes_go_to_the_log(processes, tmp_path):
     node = processes.node("--bootstrap", *flags(tmp_path)).wait_until_running()
-    await_level(node)
+    await_level(caller(node, "root"))
     ada = player(node, "ada", "logged")
     ada.start()
     ada.terminate(reason="secret")
@@ -188,6 +205,9 @@ def test_without_the_flag_administrative_changes_go_to_the_log(processes, tmp_pa
     logged(node, "change", caller="root", method="/raftoral.ClusterService/BeginBackup", outcome="OK")
     assert [line.get("workflowId") for line in lines(node, "change", protocol="grpc")] == ["logged", None]
     assert "secret" not in node.err.text
+    for words in (["create", "my-shop"], ["delete", "my-shop", "--yes"]):
+        assert processes.run("namespace", *words, "--address", node.address, "--token-file", "root")[0] == 0
+    logged(node, "change", caller="root", method="/temporal.api.operatorservice.v1.OperatorService/DeleteNamespace", namespace="my-shop")
 
 
 def callers(history):
@@ -220,8 +240,39 @@ def test_events_name_the_caller_that_has_caused_them(follower):
     assert [name for _, name in callers(ada.history())][:4] == ["ada", "ada", "robot", "root"]
 
 
+def test_a_jwt_is_named_by_its_subject_unless_it_is_forged(processes, tmp_path):
+    with Issuer(Key()) as issuer:
+        node = processes.node("--bootstrap", "--in-memory", "--audit-log", "audit", *issuer.flags).wait_until_running()
+        claims = issuer.claims(sub="ü" * 150, email="ada@localhost", permissions=["default:admin"])
+        client = Tenant(node, issuer.keys[0].sign(claims))
+        await_level(client)
+        ada, eve = Player(client.channel, "jwt"), Player(Tenant(node, Key().sign(claims, kid=issuer.keys[0].id)).channel, "jwt")
+        ada.start()
+        eve.attempt("TerminateWorkflowExecution", workflow_execution=ada.execution)
+        principal = ada.history().history.events[0].principal
+    assert (principal.type, principal.name) == ("jwt", "ü" * 127)
+    wait_for("the lines", lambda: "UNAUTHENTICATED" in (tmp_path / "audit").read_text())
+    names = [[line.get(key) for key in ("callerType", "caller", "callerDisplayName")] for line in parse((tmp_path / "audit").read_text())]
+    assert names[-2:] == [["jwt", claims["sub"], "ada@localhost"], ["none", None, None]]
+
+
+def test_nobody_acts_in_the_name_of_an_expired_token(processes, tmp_path):
+    usual, access = flags(tmp_path), tmp_path / "access"
+    access.write_text(re.sub("token ada .*", r"\g<0> expires=2020-01-01\nanyone operator", access.read_text()))
+    node = processes.node("--bootstrap", "--audit-log", "audit", *usual).wait_until_running()
+    await_level(caller(node, "root"))
+    eve = player(node, "ada", "old")
+    eve.attempt("RegisterNamespace")
+    player(node, "root", "old").start()
+    eve.terminate()
+    assert [name for _, name in callers(eve.history())] == ["root", "root", ""]
+    wait_for("the lines", lambda: "Terminate" in (tmp_path / "audit").read_text())
+    names = [(line["callerType"], line.get("caller")) for line in parse((tmp_path / "audit").read_text())]
+    assert names[-3:] == [("expired", "ada"), ("token", "root"), ("none", None)]
+
+
 def test_a_swift_workflow_names_who_has_started_it(follower):
-    request = pb.StartWorkflowRequest(workflow_id="swift", workflow_type="fibonacci", input=json_payload("3"))
+    request = pb.StartWorkflowRequest(workflow_id="swift", workflow_type="fibonacci", input=json_payload('{"n": 3}'))
     rpc.WorkflowServiceStub(caller(follower, "ada").channel).StartWorkflow(request, timeout=PATIENCE)
     first, *others = (name for _, name in callers(player(follower, "ada", "swift").history("workflow_execution_completed")))
     assert (first, set(others)) == ("ada", {""})

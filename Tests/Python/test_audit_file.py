@@ -1,12 +1,14 @@
 """The audit log's file: rotation, readers that do not read, a full disk, and lost lines."""
 
+import contextlib
 import os
 import resource
 import signal
 
 import pytest
 import raftoral_pb2 as pb
-from audited import await_level, flags, parse, put
+from audited import await_level, caller, flags, parse, put
+from http2_frames import END_HEADERS, END_STREAM, HEADERS, Peer, frame, request
 from http_client import metric
 from nodes import PATIENCE, Output, wait_for
 from test_http_access import bearer, lines
@@ -34,9 +36,9 @@ def problems(node):
     return metric(node, 'raftoral_node_problems{kind="audit"}')
 
 
-def repeat(method, request, name):
+def repeat(method, message, name):
     """Returns the number of calls."""
-    calls = [method.future(request, timeout=PATIENCE, metadata=list(bearer(name).items())) for _ in range(100)]
+    calls = [method.future(message, timeout=PATIENCE, metadata=list(bearer(name).items())) for _ in range(100)]
     return len([call.code() for call in calls])
 
 
@@ -88,13 +90,13 @@ def test_a_pipe_that_nobody_reads_stops_neither_calls_nor_the_end(start, path, h
 def test_refusals_and_failures_give_way_to_changes_and_are_counted(start, path):
     os.mkfifo(path)
     node = start(path)
-    await_level(node)
+    await_level(caller(node, "root"))
     text = "\x01" * 70
-    request = pb.SignalWorkflowRequest(namespace=text, workflow_id=text, run_uuid=text, name=text)
+    message = pb.SignalWorkflowRequest(namespace=text, workflow_id=text, run_uuid=text, name=text)
     sent = {"refusal": 0, "failure": 0}
     for kind, name in [("refusal", "shop"), ("failure", "ada")]:
         while not lost(node, kind):
-            sent[kind] += repeat(node.workflows.SignalWorkflow, request, name)
+            sent[kind] += repeat(node.workflows.SignalWorkflow, message, name)
             assert sent[kind] < 5000
     put(node, "kept")
 
@@ -111,7 +113,15 @@ def test_refusals_and_failures_give_way_to_changes_and_are_counted(start, path):
 
 def test_strangers_have_a_rate_limit_that_hides_nobody_else(start, path):
     node = start(path)
-    wait_for("the rate limit", lambda: repeat(node.variables.Put, pb.PutRequest(), "stranger") and lost(node, "refusal"))
+
+    def flood():
+        fields, streams = request(b"/raftoral.VariableService/Put"), range(1, 1000, 2)
+        with contextlib.closing(Peer(node.port, PATIENCE)) as peer:
+            peer.send(b"".join(frame(HEADERS, END_HEADERS | END_STREAM, stream, fields) for stream in streams))
+            assert any(stream == streams[-1] for _, _, stream, _ in peer.frames())
+        return lost(node, "refusal")
+
+    wait_for("the rate limit", flood)
     count = repeat(node.variables.Put, pb.PutRequest(), "board")
     wait_for("the lines", lambda: path.read_text().count("PERMISSION_DENIED") == count and "audit-loss" in path.read_text())
     assert path.read_text().count("UNAUTHENTICATED") >= 1000 and not problems(node)

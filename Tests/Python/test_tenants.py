@@ -76,7 +76,7 @@ def test_a_quota_refuses_clients_and_neither_workers_nor_admins(processes, node)
         caller("TerminateWorkflowExecution", namespace="loud", workflow_execution={"workflow_id": name})
     counted = metric(node, 'namespace_calls_total{namespace="loud"}')
     namespace(processes, node, "describe", "loud")
-    namespace(processes, node, "update", "loud", "--max-calls-per-second", 0)
+    namespace(processes, node, "update", "loud", "--max-calls-per-second", "none")
     assert metric(node, 'namespace_calls_total{namespace="loud"}') == counted
     flood(node, 10)
     assert metric(node, 'namespace_refused_calls_total{namespace="loud",reason="quota"}') == len(refused)

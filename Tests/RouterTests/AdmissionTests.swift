@@ -55,17 +55,32 @@ final class AdmissionTests: XCTestCase {
         }
     }
 
+    func test_aNodeThatIsNeverIdleFollowsItsDisk() {
+        let node = ModelNode()
+        node.commandTime = 500_000
+        node.flood(600, .start, of: "loud")
+        node.flood(1, .start, of: "quiet")
+        for write: Nanoseconds in [4_000_000, 40_000_000, 4_000_000] {
+            node.writeTime = write
+            let settled = node.clock.now + .seconds(8)
+            while node.clock.now < settled { node.turn() }
+            let time = node.turn(count: 50)
+            XCTAssertLessThan(time, 50 * 8 * write)
+            XCTAssertGreaterThan(UInt64(node.doneCounts["loud"] ?? 0) * node.commandTime, time / 2)
+        }
+    }
+
     func test_aFloodOfStartsYieldsToWorkersThatAreBehind() {
         let node = ModelNode()
-        node.call(.start, of: "loud")
-        node.turn()
+        node.commandTime = 10_000
         node.flood(2_000, .start, of: "loud")
-        for isBehind in [true, false] {
-            node.stall(milliseconds: isBehind ? 0 : 200)
-            if isBehind { node.admission.noteBacklog() }
-            node.turn()
-            node.turn()
-            XCTAssertEqual(node.doneCounts["loud"], isBehind ? 8 : 512)
+        node.flood(200, .report, of: "loud")
+        for isBehind in [false, true] {
+            for _ in 0..<80 {
+                if isBehind { node.admission.noteBacklog() }
+                node.turn()
+            }
+            XCTAssertEqual(node.doneCounts["loud"], 200 + (isBehind ? 8 : 512))
         }
     }
 
@@ -74,8 +89,9 @@ final class AdmissionTests: XCTestCase {
         let calls = [LoadKind.start, .request, .poll, .report].map { kind in
             (0..<20).map { _ in node.call(kind, of: "loud") }
         }
-        node.turn()
-        XCTAssertEqual(calls.map { $0.count(where: \.hasRun) }, [1, 1, 1, 9])
+        // The first three turns are a probe.
+        node.turn(count: 4)
+        XCTAssertEqual(calls.map { $0.count(where: \.hasRun) }, [4, 4, 4, 3 + 9])
     }
 
     func test_afterTheirWaitWorkersProceedAndClientsAreRefused() {
@@ -124,7 +140,7 @@ final class AdmissionTests: XCTestCase {
         let node = fullNode()
         let calls = (0..<300).map { _ in node.call(.start, of: "loud") }
         calls[0].isCancelled = true
-        XCTAssertTrue(node.admission.advance(now: node.clock.now, .broken))
+        XCTAssertTrue(node.admission.advance(now: node.clock.now, logMilliseconds: 0, .broken))
         XCTAssertEqual(calls.count(where: \.hasRun), 255)
         node.admission.close()
         XCTAssertEqual(calls.count { $0.failure == .unavailable }, 44)

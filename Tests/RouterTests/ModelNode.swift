@@ -85,6 +85,6 @@ final class ModelNode {
     /// Time passes, and nothing is committed.
     func stall(milliseconds: UInt64, _ intake: Admission.Intake = .open) {
         clock.now += .milliseconds(milliseconds)
-        while admission.advance(now: clock.now, intake) {}
+        while admission.advance(now: clock.now, logMilliseconds: Int64(clock.now / 1_000_000), intake) {}
     }
 }

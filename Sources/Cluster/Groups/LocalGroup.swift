@@ -154,7 +154,7 @@ final class LocalGroup: Group, RoutedGroup {
     // MARK: - Waiting calls
 
     func admitWaitingCalls(now: Nanoseconds) {
-        if admission?.advance(now: now, intake) == true { node.requestTurn() }
+        if admission?.advance(now: now, logMilliseconds: raft.newestMilliseconds, intake) == true { node.requestTurn() }
     }
 
     private var intake: Admission.Intake {

@@ -10,8 +10,6 @@ import RaftoralTransport
 package final class Admission {
     /// The calls of a namespace keep to its window for this long after another namespace was active.
     static let sharingMilliseconds: UInt64 = 5_000
-    /// The starts that the only active namespace may have in flight, unless its window is larger.
-    static let loneStartByteCount = 4 << 20
     /// A call waits for its namespace's share for this long, or for half of its time. Then a poll proceeds, and a client is refused.
     static let shareWaitMillisecondsMax: UInt64 = 5_000
     /// A worker's report proceeds after this time, so that its task does not time out.
@@ -47,9 +45,6 @@ package final class Admission {
     private var activeName: String?
     /// Nil while only one namespace is active.
     private var sharedUntil: Nanoseconds?
-    private var hasServedBacklog = false
-    /// Until this time, workers count as busy with tasks that had to wait.
-    private var backlogUntil: Nanoseconds = 0
 
     package init(clock: any Clock, limits: Limits) {
         self.clock = clock
@@ -93,15 +88,16 @@ package final class Admission {
 
     @inline(__always)
     private func hasRoom(in lane: Tenant.Lane, of tenant: Tenant) -> Bool {
+        // No kind of call starves: an activity may wait for a workflow that it starts.
+        if lane.flyingByteCount == 0 { return true }
+        if window.isProbing, !line.isEmpty { return false }
         if sharedUntil == nil {
             guard lane.kind == .start else { return true }
-            // Only when starts flood the node while tasks wait do they compete with the namespace's own workers.
-            if lane.waiting.isEmpty || clock.now >= backlogUntil {
-                return lane.flyingByteCount < max(window.byteCount, Self.loneStartByteCount)
-            }
+            // Only a flood of starts competes with the namespace's own workers.
+            let byteCountMax = lane.waiting.isEmpty ? AdmissionWindow.loneStartByteCount : window.startByteCount
+            if lane.flyingByteCount < byteCountMax { return true }
         }
-        // No kind of call starves: an activity may wait for a workflow that it starts.
-        return lane.flyingByteCount == 0 || tenant.flyingByteCount < window.byteCount
+        return tenant.flyingByteCount < window.byteCount
     }
 
     @inline(__always)
@@ -139,12 +135,11 @@ package final class Admission {
     // MARK: - The turn
 
     /// Lets waiting calls proceed, and ends those that have waited too long. Returns true if it needs another turn at once.
-    package func advance(now: Nanoseconds, _ intake: @autoclosure () -> Intake) -> Bool {
+    /// - Parameter logMilliseconds: the time of the newest entry.
+    package func advance(now: Nanoseconds, logMilliseconds: Int64, _ intake: @autoclosure () -> Intake) -> Bool {
         if let end = sharedUntil, now >= end { sharedUntil = nil }
         guard !line.isEmpty else { return false }
-        if hasServedBacklog {
-            (hasServedBacklog, backlogUntil) = (false, now + 2 * max(window.recentTime, window.targetTime))
-        }
+        window.probeIfDue(logMilliseconds: logMilliseconds)
         let intake = intake()
         var hasMore = false
         for tenant in line {
@@ -219,7 +214,7 @@ package final class Admission {
     }
 
     /// A worker has taken a task that had to wait for it.
-    package func noteBacklog() { hasServedBacklog = true }
+    package func noteBacklog() { window.noteBacklog() }
 
     package func collect(into exposition: inout Exposition) {
         exposition.gauge(

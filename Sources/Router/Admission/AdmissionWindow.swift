@@ -15,26 +15,64 @@ struct AdmissionWindow {
     static let slowdownFactorMax: UInt64 = 8
     /// The window never shrinks for commands that end within this time.
     static let promptCommandMicroseconds: UInt64 = 1_000
+    /// The starts that the only active namespace may have in flight, unless its window is larger.
+    static let loneStartByteCount = 4 << 20
+    /// While calls wait, a node closes its window this often, to measure commands without a queue.
+    static let windowProbeMilliseconds: Int64 = 2_000
+    /// The first round only empties the queue, and other nodes begin a little later.
+    private static let roundsPerProbe = 3
+    /// A probe has one call of each kind and namespace in flight, so it gets a smaller factor than an idle node.
+    private static let probeFactor: UInt64 = 3
 
     private(set) var byteCount = Self.windowByteCountMin
-    /// The time of a command on an idle node; nil before the first one.
-    private var idleTime: Nanoseconds?
+    /// How much of a flood of starts the workers keep up with. It shrinks while they take tasks that had to wait.
+    private(set) var startByteCount = Self.windowByteCountMin
+    /// The time of a command on an idle node. It begins low, because the first command may meet a flood.
+    private var idleTime = Self.promptCommandMicroseconds * 1_000 / Self.slowdownFactorMax
     /// The longest time of the last round.
-    private(set) var recentTime: Nanoseconds = 0
+    private var recentTime: Nanoseconds = 0
     /// The rounds in a row that have widened the window, or narrowed it if this is negative.
     private var streak = 0
     private var round = Round(start: 0)
+    private var probe = Probe()
 
     private struct Round {
         let start: Nanoseconds
         var shortestCommand = Nanoseconds.max
         var longest: Nanoseconds = 0
         var isLight = true
+        var hasBacklog = false
     }
 
-    var targetTime: Nanoseconds {
-        max(Self.promptCommandMicroseconds * 1_000, Self.slowdownFactorMax * (idleTime ?? 0))
+    /// A node that is never idle learns the speed of its disks and its network only this way.
+    private struct Probe {
+        var period: Int64 = -1
+        var remainingRoundCount = 0
+        var shortest = (earlier: Nanoseconds.max, newest: Nanoseconds.max)
+        /// The shortest command of the last two probes, so that one slow write does not count.
+        var time: Nanoseconds = 0
     }
+
+    var isProbing: Bool { probe.remainingRoundCount > 0 }
+
+    var targetTime: Nanoseconds {
+        max(Self.promptCommandMicroseconds * 1_000, Self.slowdownFactorMax * idleTime, Self.probeFactor * probe.time)
+    }
+
+    /// The time in the log makes all nodes probe together. Otherwise each would take the queue of the others for a slow disk.
+    mutating func probeIfDue(logMilliseconds: Int64) {
+        let period = logMilliseconds / Self.windowProbeMilliseconds
+        guard period != probe.period else { return }
+        probe.period = period
+        // With very long rounds, probes would leave no time for work.
+        guard !isProbing,
+            4 * UInt64(Self.roundsPerProbe) * probe.time < .milliseconds(UInt64(Self.windowProbeMilliseconds))
+                || period % 16 == 0
+        else { return }
+        (probe.remainingRoundCount, probe.shortest) = (Self.roundsPerProbe, (probe.shortest.newest, .max))
+    }
+
+    mutating func noteBacklog() { round.hasBacklog = true }
 
     /// - Parameters:
     ///   - isLight: the namespace had less than the smallest window in flight beside this work.
@@ -50,7 +88,28 @@ struct AdmissionWindow {
     }
 
     private mutating func endRound(now: Nanoseconds, isWanted: Bool) {
-        if round.shortestCommand < .max { learnIdleTime(round.shortestCommand, isWanted: isWanted) }
+        if round.shortestCommand < .max { learn(from: round.shortestCommand, isIdle: round.isLight && !isWanted) }
+        if isProbing { continueProbe() } else { resize(isWanted: isWanted) }
+        (recentTime, round) = (round.longest, Round(start: now))
+    }
+
+    /// Load never raises an estimate. Otherwise the delay that the window allows would widen it again and again.
+    private mutating func learn(from time: Nanoseconds, isIdle: Bool) {
+        probe.time = min(probe.time, time)
+        if time <= idleTime {
+            idleTime -= (idleTime - time) / 4
+        } else if isIdle {
+            idleTime += min(time - idleTime, targetTime / Self.slowdownFactorMax) / 16
+        }
+    }
+
+    private mutating func continueProbe() {
+        probe.remainingRoundCount -= 1
+        probe.shortest.newest = min(probe.shortest.newest, round.shortestCommand)
+        if !isProbing, probe.shortest.newest < .max { probe.time = min(probe.shortest.earlier, probe.shortest.newest) }
+    }
+
+    private mutating func resize(isWanted: Bool) {
         // A single slow write changes little, and a lasting change is followed quickly.
         if round.longest > targetTime {
             streak = min(streak, 0) - 1
@@ -59,17 +118,9 @@ struct AdmissionWindow {
             streak = max(streak, 0) + 1
             byteCount = min(Self.windowByteCountMax, byteCount + byteCount / (streak > 3 ? 2 : 8))
         }
-        (recentTime, round) = (round.longest, Round(start: now))
-    }
-
-    /// While calls wait, the estimate rises only if the smallest window misses the target. Otherwise the delay that the window allows
-    /// would widen it again and again.
-    private mutating func learnIdleTime(_ time: Nanoseconds, isWanted: Bool) {
-        let known = idleTime ?? time
-        if time <= known {
-            idleTime = known - (known - time) / 4
-        } else if round.isLight, !isWanted || time > targetTime {
-            idleTime = known + min(time - known, targetTime / Self.slowdownFactorMax) / 16
-        }
+        startByteCount =
+            isWanted && !round.hasBacklog
+            ? min(Self.loneStartByteCount, startByteCount + startByteCount / 16)
+            : max(Self.windowByteCountMin, startByteCount - startByteCount / 8)
     }
 }

@@ -1,10 +1,8 @@
 """The quotas of namespaces, their usage, and the question before a shorter retention."""
 
-import contextlib
 import json
 import os
 import pty
-import sqlite3
 import subprocess
 import urllib.request
 
@@ -131,18 +129,6 @@ def test_quotas_and_usage_outlive_a_kill_and_a_restore(processes):
     metrics = urllib.request.urlopen(f"http://{admin}/metrics", timeout=PATIENCE).read().decode().splitlines()
     assert f'raftoral_namespace_usage{{namespace="shop",resource="stored_bytes"}} {size}' in metrics
     assert 'raftoral_namespace_quota{namespace="shop",resource="running"} 2' in metrics
-
-
-def test_a_store_that_has_changed_without_its_sums_is_counted_again(processes):
-    p = Tenant(processes, processes.node("--bootstrap").wait_until_running(), "default")
-    p.start()
-    backup, port = back_up(processes, p.node), free_port()
-    # An earlier release leaves both the sums and their index behind.
-    with contextlib.closing(sqlite3.connect(backup)) as store, store:
-        store.execute("UPDATE stored_bytes SET count = count - 1")
-    assert processes.run("restore", "--from", backup, "--data-dir", "new", "--address", f"127.0.0.1:{port}")[0] == 0
-    p = Tenant(processes, processes.node("--data-dir", "new", port=port).wait_until_running(), "default")
-    assert p.info().history_size_bytes == p.usage().stored_byte_count
 
 
 def on_terminal(p, typed, *flags):

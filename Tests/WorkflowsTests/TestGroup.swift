@@ -141,9 +141,11 @@ final class TestGroup: Group {
         return batch
     }
 
-    func beginBatch() {
+    func beginBatch(endingWith sql: String? = nil) {
         guard store.state == .idle else { return }
-        store.write(takeBatch()) { [machine] result in
+        var batch = takeBatch()
+        if let sql { batch.execute(sql) }
+        store.write(batch) { [machine] result in
             if case .failure(let error) = result { XCTFail("\(error)") }
             machine.didStore()
         }

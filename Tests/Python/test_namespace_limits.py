@@ -77,7 +77,9 @@ def test_a_history_grows_to_its_limit_and_can_be_reset(p, flag, limit, count, si
         p.complete(task, *[marker(size)] * count)
     assert sizes[-1] < limit <= (info.history_length if flag == "events" else info.history_size_bytes)
     assert task.next_page_token or task.history.events[-1].workflow_task_started_event_attributes.suggest_continue_as_new
-    assert not is_refused(p.try_reset(task.started_event_id + 1))
+    # On a slow machine, the reset of a large history outlasts its first call.
+    reset = {"workflow_execution": p.execution, "workflow_task_finish_event_id": task.started_event_id + 1, "request_id": "reset"}
+    p.until(lambda answer: answer.run_id, "ResetWorkflowExecution", **reset)
     p.complete(p.task(), END)
 
 

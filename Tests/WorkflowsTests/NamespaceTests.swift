@@ -38,7 +38,7 @@ final class NamespaceTests: XCTestCase {
             group.start("w")
             group.save()
             group.beginBatch(endingWith: "UPDATE stored_bytes SET count = count - 1 WHERE \(rows)")
-            group.save()
+            group.commit()
             try group.restart()
             let byteCount = try group.number("SELECT sum(length(events)) FROM run_events")
             XCTAssertEqual(group.engine.namespaces.standard.storedByteCount, byteCount + error)

@@ -54,7 +54,10 @@ class ArchivingCluster: ClusterOfThree {
 
     func names(endingIn end: String) -> [String] { bucket.names(under: "").filter { $0.hasSuffix(end) } }
 
-    func pass(seconds: UInt64) { for _ in 0..<seconds { letTimePass(.seconds(1)) } }
+    func pass(seconds: UInt64) {
+        let end = world.now + .seconds(seconds)
+        while world.step(until: end) {}
+    }
 
     func write() { XCTAssertTrue(machines[0].put("key", "\(world.now)")) }
 

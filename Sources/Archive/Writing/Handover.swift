@@ -42,13 +42,11 @@ final class Handover {
         if !uploads.isRunning { progress.at = now }
         (source.offersToLead, offerEnd) = (false, 0)
         source.isCutOff = uploads.hasStoreFailed || now > progress.at + Self.hangingUploadTime
-        if !source.isCutOff { isHandingOver = false }
-        guard source.isCutOff, let successor = source.volunteer else {
-            offeredSince = nil
-            return
-        }
-        // A store that returns for all may answer a follower first.
-        let since = offeredSince ?? now
+        if !source.isCutOff { (isHandingOver, offeredSince) = (false, nil) }
+        // Raft forgets for a moment in each election timeout which voters are active, so the wait continues without a volunteer.
+        guard source.isCutOff, let successor = source.volunteer else { return }
+        // A store that returns for all may answer a follower first. An offer from long ago does not count.
+        let since = offeredSince.flatMap { now < $0 + 2 * Self.handoverPatience ? $0 : nil } ?? now
         offeredSince = since
         guard now >= since + Self.handoverPatience else { return }
         (offeredSince, isHandingOver) = (nil, true)

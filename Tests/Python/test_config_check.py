@@ -10,12 +10,14 @@ import signal
 import socket
 import subprocess
 
+import grpc
 import pytest
+import raftoral_pb2 as pb
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from http_client import metric
-from nodes import PATIENCE, wait_for
+from nodes import PATIENCE, failure, wait_for
 
 SECRET = "a-secret-of-enough-letters"
 RULE = f"token ada sha256:{hashlib.sha256(SECRET.encode()).hexdigest()} admin\n"
@@ -145,7 +147,6 @@ def test_at_most_100_lines_of_a_file_are_listed_and_stay_text(processes, tmp_pat
 
 def test_a_failed_reload_on_any_node_is_a_problem_until_it_is_fixed(processes, tmp_path):
     (tmp_path / "tokens").write_text("5a" * 32)
-    (tmp_path / "token").write_text(SECRET)
     for name in ("first", "second"):
         (tmp_path / name).write_text("anyone reader\n" + RULE)
     flags = ("--cluster-token-file", "tokens", "--admin-address", "127.0.0.1:0", "--access-file")
@@ -162,12 +163,12 @@ def test_a_failed_reload_on_any_node_is_a_problem_until_it_is_fixed(processes, t
         return processes.run("status", "--address", first.address)
 
     def put():
-        return processes.run("variable", "put", "key", "1", "--address", second.address, "--token-file", "token")[0]
+        return second.variables.Put(pb.PutRequest(key="key"), metadata=[("authorization", f"Bearer {SECRET}")], timeout=PATIENCE)
 
     reload(f"anyone reader\n{SECRET}\n", 1)
     code, out, _ = wait_for("the status tells", lambda: "Node 2: its changed security files" in (found := status())[1] and found)
     assert code == 1 and "second: line 2" in out and SECRET not in out
-    assert put() == 0
+    put()
     reload("anyone reader\n", 0)
     assert "security files" not in status()[1]
-    assert put() == 5
+    assert failure(put).code() == grpc.StatusCode.UNAUTHENTICATED

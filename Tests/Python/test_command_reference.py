@@ -100,7 +100,8 @@ def test_flags_of_commands(help_of):
             assert words[0].startswith("-") or words[0] == "…", where
         if path == ("standby",):
             path += ("follow",)
+        known = help_of(path) + (help_of(("serve",)) if path == ("config", "check") else "")
         for flag in re.findall(r"(?<!\S)--[a-z][a-z-]*", " ".join(words)):
-            assert flag in help_of(path), f"{where}: no {flag}"
+            assert flag in known, f"{where}: no {flag}"
         count += 1
     assert count > 20

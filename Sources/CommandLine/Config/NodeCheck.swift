@@ -25,7 +25,10 @@ extension ConfigFindings {
         guard scope == .node else { return }
 
         attempt { try configuration.limits.validate() }
-        attempt { try configuration.prepareOutsideCalls() }
+        // The file of the authorities was checked with the certificates.
+        var outside = configuration
+        outside.urlCAFile = nil
+        attempt { try outside.prepareOutsideCalls() }
         if let location = configuration.archive?.location, !location.isEmpty {
             attempt {
                 let loop = try EventLoop()

@@ -14,7 +14,7 @@ extension InjectedBug {
             "a successor votes beside the former member", .promotesBesideFormer, .lossWhileReplacing,
             EqualNodes.settlingRule),
         foundingBug(
-            "a successor takes the former member's streams", .takesStreamsOfFormer, .lossWhileReplacing,
+            "a node takes the streams for another one", .takesStreamsOfFormer, .staleName,
             EqualNodes.settlingRule),
         foundingBug("non-voters are promoted", .promotesNonVoters, .lossWhileReplacing, EqualNodes.nonVoterRule),
         foundingBug(

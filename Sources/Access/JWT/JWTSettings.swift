@@ -39,8 +39,8 @@ public struct JWTSettings: Sendable, Equatable {
             "--oidc-issuer needs --oidc-audience, or the node would accept tokens that are meant for other services")
         require(clientID == nil || issuer != nil, "--oidc-client-id needs --oidc-issuer")
         require(
-            clientID != nil || (clientSecretFile == nil && scopes.isEmpty),
-            "--oidc-client-secret-file and --oidc-scope need --oidc-client-id")
+            callsProvider || (clientSecretFile == nil && scopes.isEmpty),
+            "--oidc-client-secret-file and --oidc-scope need --oidc-issuer, and with --jwks-file also --oidc-client-id")
         guard let issuer, callsProvider else { return failures }
         require(
             !issuer.hasSuffix(ProviderDocument.path) && !issuer.contains("?"),

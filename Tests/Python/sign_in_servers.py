@@ -11,8 +11,8 @@ import time
 
 import flask
 import oidc_provider_mock
+from authlib.jose import jwt
 from http_client import send
-from joserfc import jwt
 from nodes import PATIENCE, Program, free_port, wait_for
 from oidc_provider_mock._storage import storage
 from werkzeug.serving import make_server
@@ -58,7 +58,7 @@ class StrictProvider(MockProvider):
         super().__init__()
         self.app.before_request(self.intercept)
         self.challenges, self.refresh_tokens, self.grants = set(), {}, []
-        self.changed_claims, self.answer, self.lifetime = {}, None, 3600
+        self.changed_claims, self.answer = {}, None
         self.is_open = threading.Event()
         self.is_open.set()
 
@@ -99,8 +99,8 @@ class StrictProvider(MockProvider):
     def tokens(self, person, **claims):
         refresh_token = secrets.token_hex() + "+&="
         self.refresh_tokens[refresh_token] = person
-        claims |= {"iss": self.url, "aud": AUDIENCE, "sub": person, "exp": int(time.time()) + self.lifetime, "jti": secrets.token_hex()}
-        token = jwt.encode({"alg": "RS256"}, claims | PEOPLE[person] | self.changed_claims, storage.jwk)
+        claims |= {"iss": self.url, "aud": AUDIENCE, "sub": person, "exp": int(time.time()) + 3600, "jti": secrets.token_hex()}
+        token = jwt.encode({"alg": "RS256"}, claims | PEOPLE[person] | self.changed_claims, storage.jwk).decode()
         return {"access_token": "opaque", "id_token": token, "refresh_token": refresh_token}
 
 

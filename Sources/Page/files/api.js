@@ -24,10 +24,13 @@ export const node = {
   /** @type {Calls["GetSignIn"] | undefined} */
   facts: undefined,
   isProxied: location.pathname !== "/",
+  hasShownAddress: false,
 };
 
 /** Where commands reach the cluster. A proxy for HTTP does not pass gRPC on, whereas a forwarded port does. */
 export function grpcTarget() {
+  if (!node.hasShownAddress && !node.facts) dispatchEvent(new Event("refresh"));
+  node.hasShownAddress = true;
   const { address, usesTls = false, isProxied } = node.facts ?? {};
   if (address && (isProxied || node.isProxied)) return { address, tls: usesTls };
   const tls = location.protocol === "https:";

@@ -8,7 +8,7 @@ import { find, h, render } from "./dom.js";
 import { count, int, setClock, words } from "./format.js";
 import { operations } from "./operations.js";
 import { overview } from "./overview.js";
-import { button, empty, facts, link, notes, verdict, when } from "./parts.js";
+import { button, copyable, empty, facts, link, notes, verdict, when } from "./parts.js";
 import { queues } from "./queues.js";
 import { run } from "./run.js";
 import { schedules } from "./schedules.js";
@@ -37,17 +37,23 @@ function watchVerdict() {
   const own = new Visit(true);
   watch = own;
   let isKnown = false;
+  async function learnFacts() {
+    if (!isKnown) node.facts = await own.call("GetSignIn", { namespace: undefined }, 15);
+    isKnown = true;
+  }
   own.poll(async () => {
     const wasDown = isDown();
     try {
-      if (!isKnown) node.facts = await own.call("GetSignIn", { namespace: undefined }, 15);
-      isKnown = true;
-      shared.overview = await own.call("GetOverview", {}, 15);
+      const answer = await own.call("GetOverview", {}, 15);
+      // The verdict of a node that is open and reached directly takes one call.
+      const mayHaveName = token() || answer.role === "reader" || location.protocol === "https:";
+      if (mayHaveName || node.isProxied || node.hasShownAddress) await learnFacts();
+      shared.overview = answer;
     } catch (error) {
       const { code } = asCallError(error);
       // A token that cannot be sent must not hide the provider.
       if (code === Code.unauthenticated) node.facts ??= await post("GetSignIn", {});
-      if (code === Code.denied && isKnown) await openOwnNamespace().catch(() => {});
+      if (code === Code.denied) await learnFacts().then(() => openOwnNamespace().catch(() => {}));
       throw error;
     }
     setClock(shared.overview.nowMilliseconds);
@@ -112,7 +118,8 @@ function body() {
   const refusal = watch?.error;
   // Anyone may ask for the facts, so only the guard against other websites denies them.
   if (refusal?.code === Code.denied && !node.facts) {
-    return h("div.sign-in", h("h1", "The node does not know this address"), h("p.notice.failed", { role: "alert" }, refusal.message));
+    const [reason, flag] = refusal.message.split(/(?=--http-host )/);
+    return h("div.sign-in", h("h1", "Unknown address"), h("p.notice.failed", { role: "alert" }, reason), flag && copyable(flag));
   }
   if (refusal && [Code.unauthenticated, Code.denied, Code.notFound].includes(refusal.code)) return signIn(refusal, restart);
   const report = shared.overview?.cluster;

@@ -92,8 +92,8 @@ export function signIn(refusal, restart) {
   ];
   return h("form.sign-in", { onsubmit },
     h("h1", { id: refusal ? undefined : "dialog-title" }, isDenied ? "No access" : needsNamespace ? "Choose a namespace" : "Sign in"),
-    alert && h("p.notice.failed", { role: "alert" }, alert),
-    isDenied && h("p.muted", "Ask an administrator for a role, or open another namespace."),
+    isDenied ? h("p", `You may not read the namespace "${namespace}". Ask an administrator for the role reader, or open another one.`)
+      : alert && h("p.notice.failed", { role: "alert" }, alert),
     offersProvider ? [
       button(`Sign in with ${issuer.split("/")[2]}`, goToProvider, { class: "primary provider", autofocus: true }),
       h("details", h("summary", "Use a token"), fields),

@@ -1,5 +1,6 @@
 // Addresses of views, and the life of one: its calls end when the user leaves it.
-import { asCallError, call } from "./api.js";
+import { asCallError, call, Code } from "./api.js";
+import { session } from "./session.js";
 
 const POLL_MILLISECONDS = 2000;
 
@@ -87,7 +88,9 @@ export class Visit {
         }
         shared.draw();
       }
-      const cost = this.errors.has(load) ? 0 : Math.min(30000, 5 * (performance.now() - began));
+      // Nodes log each refusal, and a sign-in starts new polls anyway.
+      const awaitsSignIn = this.errors.get(load)?.code === Code.unauthenticated && !session().refreshToken;
+      const cost = awaitsSignIn ? 60000 : this.errors.has(load) ? 0 : Math.min(30000, 5 * (performance.now() - began));
       const timer = setTimeout(wake, Math.max(cost, POLL_MILLISECONDS * (document.hidden ? 5 : 1)));
       if (!next) await woken;
       clearTimeout(timer);

@@ -71,6 +71,11 @@ jwt() {
     make build && python=$(scripts/venv.sh) && go build -C Tests/GoWorker -o "$worker" || return
     RAFTORAL=.build/release/raftoral RAFTORAL_GO_WORKER=$worker "$python" -m pytest -q Tests/Python/test_jwt_workers.py
 }
+login() {
+    local python
+    scripts/deps.sh chromium nginx && make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_SIGN_IN=1 "$python" -m pytest -q Tests/Python/test_{login,page_sign_in}.py
+}
 bounds() {
     local python
     make build && python=$(scripts/venv.sh) || return
@@ -88,7 +93,7 @@ benchmarks() {
 tenants() { make bench-tenants; }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover kubernetes ui seaweedfs jwt bounds address thread benchmarks tenants soak)
+all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover kubernetes ui seaweedfs jwt login bounds address thread benchmarks tenants soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

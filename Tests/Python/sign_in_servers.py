@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import hashlib
+import os
 import re
 import secrets
 import socket
@@ -11,12 +12,14 @@ import time
 
 import flask
 import oidc_provider_mock
+import pytest
 from authlib.jose import jwt
 from http_client import send
 from nodes import PATIENCE, Program, free_port, wait_for
 from oidc_provider_mock._storage import storage
 from werkzeug.serving import make_server
 
+before_release = pytest.mark.skipif("RAFTORAL_SIGN_IN" not in os.environ, reason="scripts/release-check.sh login runs it")
 AUDIENCE = "raftoral"
 PEOPLE = {
     "ada": {"email": "ada@example.test", "permissions": ["temporal-system:admin"]},

@@ -9,8 +9,8 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from http_client import send
-from nodes import PATIENCE, Output, wait_for
-from sign_in_servers import MockProvider, StrictProvider, sign_in_call, start_node
+from nodes import PATIENCE, Output, free_port, wait_for
+from sign_in_servers import MockProvider, StrictProvider, before_release, sign_in_call, start_node
 
 
 @pytest.fixture(autouse=True)
@@ -86,6 +86,7 @@ def test_a_login_goes_to_no_other_address_or_cluster(processes, provider, node):
     assert processes.run("namespace", "list", "-a", other.address)[0] == 5
 
 
+@before_release
 def test_without_a_browser_the_person_pastes_an_address(processes, tmp_path, logins):
     (tmp_path / "secret").write_text("any\n")
     with MockProvider() as mock:
@@ -109,16 +110,17 @@ def test_without_a_browser_the_person_pastes_an_address(processes, tmp_path, log
         assert code == 5 and "Run 'raftoral login' again" in error
 
 
+@before_release
 def test_a_device_waits_for_the_person(processes, node):
     code, out, error = processes.run("login", "--device", "-a", node.address)
     assert code == 0 and "WXYZ" in error and "ada@example.test" in out
 
 
 @pytest.mark.parametrize("text", ["[{", "[]" + " " * (4 << 20)], ids=["damaged", "too large"])
-def test_an_unreadable_file_is_named(processes, node, logins, text):
+def test_an_unreadable_file_is_named(processes, logins, text):
     logins.parent.mkdir()
     logins.write_text(text)
-    code, _, error = processes.run("status", "-a", node.address)
+    code, _, error = processes.run("status", "-a", f"127.0.0.1:{free_port()}")
     assert code == 1 and str(logins) in error
 
 

@@ -9,7 +9,7 @@ from http_client import call
 from nodes import PATIENCE, wait_for
 from page_browser import PROXY_NAME, launch_browser
 from playwright.sync_api import expect
-from sign_in_servers import MockProvider, StrictProvider, nginx, start_node
+from sign_in_servers import MockProvider, StrictProvider, before_release, nginx, start_node
 
 browser = pytest.fixture(scope="module")(launch_browser)
 
@@ -53,7 +53,7 @@ def expire(page):
     page.evaluate("text => localStorage.setItem(localStorage.key(0), text)", json.dumps(session(page) | {"renewal": 1, "expiry": 1, "token": "x"}))
 
 
-@pytest.mark.parametrize("way", ["direct", "proxy_pass", "balanced sub-path"])
+@pytest.mark.parametrize("way", ["proxy_pass", *(pytest.param(way, marks=before_release) for way in ("direct", "balanced sub-path"))])
 def test_a_person_signs_in_and_out_in_all_tabs(tabs, processes, tmp_path, way):
     (tmp_path / "secret").write_text("a-secret-of-the-cluster\n")
     flags = ["--oidc-client-secret-file", "secret", "--cluster-token-file", "secret"]
@@ -131,6 +131,7 @@ def test_a_sign_in_that_fails_says_why(tabs, processes):
         shows(page, "--oidc-client-secret-file")
 
 
+@before_release
 def test_a_proxy_with_a_name_needs_tls_or_the_flag_that_the_document_names(tabs, processes, tmp_path):
     node = processes.node("--bootstrap", "--in-memory").wait_until_running()
     flags = ["--http-host", PROXY_NAME, "--public-address", "localhost:443"]

@@ -134,11 +134,12 @@ final class RouterTests: XCTestCase {
     }
 
     func test_theNamespaceOfATokenNeedsItsRole() throws {
-        let member = try Member(try makeLoop(), policy: "anyone worker:shop")
+        let member = try Member(try makeLoop())
         typealias Request = Temporal.RespondActivityTaskCompletedRequest
         member.router.serve { (call, request: Request) in call.fail(.aborted, request.namespace) }.addNamespace = {
             $2(Request(namespace: String(decoding: $1.taskToken, as: UTF8.self)))
         }
+        member.router.open(access: AccessControl(.init(policy: try AccessPolicy(parsing: "anyone worker:shop"))))
         XCTAssertEqual(
             try member.ask(Request.methodPath, Request(taskToken: Array("shop".utf8)).encoded()).message, "shop")
         XCTAssertEqual(

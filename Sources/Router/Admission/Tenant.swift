@@ -33,7 +33,7 @@ final class Tenant {
 
     /// An overloaded node sends this often, so it is made once.
     private(set) lazy var overload = GRPCStatus(
-        .resourceExhausted, "the node is overloaded, and namespace \(name) has used its share: try again later")
+        .resourceExhausted, "namespace \(name) overloads the node: try again later")
 
     init(_ name: String, _ counts: TenantCounts) { (self.name, self.counts) = (name, counts) }
 

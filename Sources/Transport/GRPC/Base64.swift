@@ -8,20 +8,20 @@ package enum Base64 {
     }()
 
     package static func encode(_ bytes: [UInt8]) -> [UInt8] {
-        var encoded: [UInt8] = []
-        encoded.reserveCapacity((bytes.count * 4 + 2) / 3)
-        var bits: UInt32 = 0
-        var bitCount = 0
-        for byte in bytes {
-            bits = bits << 8 | UInt32(byte)
-            bitCount += 8
-            while bitCount >= 6 {
-                bitCount -= 6
-                encoded.append(letters[Int(bits >> UInt32(bitCount)) & 63])
+        let (letters, byteCount, letterCount) = (letters, bytes.count, (bytes.count * 4 + 2) / 3)
+        // The last group is written whole, and its padding is cut off.
+        return [UInt8](unsafeUninitializedCapacity: letterCount + 2) { encoded, count in
+            var place = 0
+            while place < byteCount {
+                var bits = Int(bytes[place]) << 16
+                if place + 1 < byteCount { bits |= Int(bytes[place + 1]) << 8 }
+                if place + 2 < byteCount { bits |= Int(bytes[place + 2]) }
+                (encoded[count], encoded[count + 1]) = (letters[bits >> 18], letters[bits >> 12 & 63])
+                (encoded[count + 2], encoded[count + 3]) = (letters[bits >> 6 & 63], letters[bits & 63])
+                (place, count) = (place + 3, count + 4)
             }
+            count = letterCount
         }
-        if bitCount > 0 { encoded.append(letters[Int(bits << UInt32(6 - bitCount)) & 63]) }
-        return encoded
     }
 
     /// Also reads the alphabet for URLs (RFC 4648 §5), as protobuf's JSON does.

@@ -8,6 +8,12 @@ package enum PercentEncoding {
 
     /// Cut at a character's end before `byteCountMax` bytes of UTF-8 are exceeded.
     static func encode(_ text: String, byteCountMax: Int) -> [UInt8] {
+        // An overloaded node sends thousands of plain messages a second.
+        if text.utf8.count <= min(byteCountMax, escapedByteCountMax) {
+            let bytes = Array(text.utf8)
+            let isPlain = bytes.allSatisfy { $0 >= 0x20 && $0 <= 0x7E && $0 != UInt8(ascii: "%") }
+            if isPlain, bytes.first != 0x20, bytes.last != 0x20 { return bytes }
+        }
         var encoded: [UInt8] = []
         var byteCount = 0
         for scalar in text.unicodeScalars {

@@ -7,6 +7,7 @@ import base64
 import concurrent.futures
 import json
 import os
+import re
 import ssl
 import subprocess
 import threading
@@ -77,7 +78,8 @@ class ControlPlane:
         done = subprocess.run(
             self.kubelet.machines.command("hub", "bash", "-ec", script), cwd=self.desk, env=self.environment,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=3 * PATIENCE, check=False)
-        assert done.returncode == 0 and "Warning" not in done.stdout, done.stdout
+        # The API server warns of unknown and deprecated fields. Helm sometimes warns of a watch that it has cancelled itself.
+        assert done.returncode == 0 and not re.search("Warning(?!: watch ended)", done.stdout), done.stdout
         return done.stdout
 
     def call(self, method, path, body=None):

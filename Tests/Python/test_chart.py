@@ -85,7 +85,7 @@ class Release:
 
     def settle(self):
         for ordinal in range(self.stateful["replicas"]):
-            wait_for(f"pod {ordinal} is ready", self[ordinal].probe)
+            wait_for(f"pod {ordinal} is ready", lambda pod=self[ordinal]: pod.probe() or time.sleep(0.3))
         return wait_for_members(self[0], self.stateful["replicas"], self.token)
 
     def raftoral(self, *words, ordinal=0):

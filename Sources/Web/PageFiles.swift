@@ -5,6 +5,7 @@ import RaftoralTransport
 enum PageFiles {
     private struct File: Sendable {
         let bytes: [UInt8]
+        let gzipped: [UInt8]?
         let type: String
         let tag: String
     }
@@ -16,13 +17,15 @@ enum PageFiles {
 
     private static let files: [String: File] = {
         var count = 0
+        let deflater = MessageDeflater(byteCountPerTurnMax: .max)
         let start = raftoral_page_files(&count)
         return UnsafeBufferPointer(start: start, count: count).reduce(into: [:]) { files, file in
             let name = String(cString: file.name)
             let bytes = Array(UnsafeBufferPointer(start: file.bytes, count: file.byte_count))
             let digest = Digest.sha256(bytes).prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
             files[name] = File(
-                bytes: bytes, type: types[name.split(separator: ".").last ?? ""] ?? "application/octet-stream",
+                bytes: bytes, gzipped: bytes.withUnsafeBytes(deflater.deflate),
+                type: types[name.split(separator: ".").last ?? ""] ?? "application/octet-stream",
                 tag: "\"\(String(digest, radix: 16))\"")
         }
     }()
@@ -44,9 +47,17 @@ enum PageFiles {
     /// Nil: there is no such file.
     static func response(_ name: String, to head: HTTPRequestHead) -> HTTPResponse? {
         guard let file = files[name] else { return nil }
-        let fields = fields + [("etag", file.tag)]
+        let gzipped = takesGzip(head) ? file.gzipped : nil
+        // Only a weak tag may stand for both encodings (RFC 9110 §8.8.1).
+        var fields = fields + [("etag", "W/" + file.tag), ("vary", "accept-encoding")]
         let cached = head["if-none-match"]?.split(separator: ",").contains { $0.hasSuffix(file.tag) } ?? false
         if cached { return HTTPResponse(status: 304, fields: fields) }
-        return HTTPResponse(status: 200, fields: fields + [("content-type", file.type)], body: file.bytes)
+        if gzipped != nil { fields.append(("content-encoding", "gzip")) }
+        return HTTPResponse(status: 200, fields: fields + [("content-type", file.type)], body: gzipped ?? file.bytes)
+    }
+
+    /// Browsers name it without a weight. A weight may forbid it (RFC 9110 §12.5.3), so such a client gets the plain file.
+    private static func takesGzip(_ head: HTTPRequestHead) -> Bool {
+        head["accept-encoding"]?.split(separator: ",").contains { $0.filter { $0 != " " } == "gzip" } ?? false
     }
 }

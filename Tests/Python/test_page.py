@@ -1,9 +1,11 @@
 """The page of a node with real workers: what it shows, and what its buttons and their command lines do."""
 
+import gzip
 import itertools
 import pathlib
 import re
 import sys
+import urllib.request
 
 import pytest
 from nexus_player import NexusPlayer
@@ -71,12 +73,19 @@ def create_schedule(player, **action):
     player.call("CreateSchedule", schedule_id=player.name, schedule={"spec": spec, "action": {"start_workflow": action}})
 
 
-def test_the_files_stay_small():
-    texts = {path.name: path.read_text() for path in (HERE.parents[1] / "Sources/Page/files").iterdir()}
-    scripts = "".join(text for name, text in texts.items() if name.endswith(".js"))
-    code = re.sub(r"/\*\*.*?\*/|^ *//[^\n]*|^ +", "", scripts, flags=re.DOTALL | re.MULTILINE)
-    assert len(code.encode()) < 104 * 1024
-    assert len("".join(texts.values()).encode()) < 144 * 1024
+def test_the_files_are_sent_compressed_and_stay_small(node):
+    def fetch(name, encodings):
+        request = urllib.request.Request(f"http://{node.address}/page/{name}", headers={"accept-encoding": encodings})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as answer:
+            return answer.headers["content-encoding"], answer.read()
+
+    size = 0
+    for path in (HERE.parents[1] / "Sources/Page/files").iterdir():
+        encoding, body = fetch(path.name, "br, gzip")
+        assert (encoding, gzip.decompress(body)) == ("gzip", path.read_bytes())
+        assert fetch(path.name, "gzip ;q=0") == (None, path.read_bytes())
+        size += len(body)
+    assert size < 68 * 1024
 
 
 def test_the_overview_shows_the_usage_and_a_reached_quota(tab, node, processes):

@@ -12,7 +12,8 @@ function row({ nodeId, address, answers, isLeader, isVoter, isNonVoter, lagEntry
   return {
     key: nodeId,
     cells: [
-      answers ? state("done", isLeader ? "Leader" : isVoter ? "Follower" : isNonVoter ? "Non-voter" : "Learner") : state("failed", "No answer"),
+      answers ? state("done", isLeader ? "Leader" : isVoter ? "Follower" : isNonVoter ? "Non-voter" : "Learner")
+        : state("failed", "No answer"),
       [h("strong", `Node ${nodeId}`), " ", id(address)],
       answers && (int(lagEntryCount) ? count(lagEntryCount) : muted("0")),
       facts.memoryBytes && bytes(facts.memoryBytes),

@@ -1,14 +1,14 @@
 import RaftoralCZlib
 
 /// Compresses messages, each as one gzip member (RFC 1952). One for all calls of a server or channel.
-final class MessageDeflater {
+package final class MessageDeflater {
     private let stream: UnsafeMutablePointer<z_stream>
     private var isReady = false
     private let byteCountPerTurnMax: Int
     private var turn: UInt64 = 0
     private var leftByteCount = 0
 
-    init(byteCountPerTurnMax: Int) {
+    package init(byteCountPerTurnMax: Int) {
         self.byteCountPerTurnMax = byteCountPerTurnMax
         stream = .allocate(capacity: 1)
         stream.initialize(to: z_stream())
@@ -31,7 +31,7 @@ final class MessageDeflater {
     }
 
     /// Nil when there is no memory for it.
-    func deflate(_ bytes: UnsafeRawBufferPointer) -> [UInt8]? {
+    package func deflate(_ bytes: UnsafeRawBufferPointer) -> [UInt8]? {
         guard begin() else { return nil }
         let bound = Int(deflateBound(stream, UInt(bytes.count)))
         var isDone = false

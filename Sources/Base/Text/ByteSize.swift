@@ -16,7 +16,9 @@ package enum ByteSize {
 
     /// Writes a text such as `1.5 GiB`, rounded down to a tenth of the unit.
     package static func text(_ byteCount: Int64) -> String {
-        let names: [(unit: Int64, name: String)] = [(1 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")]
+        let names: [(unit: Int64, name: String)] = [
+            (1 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB"),
+        ]
         guard let (unit, name) = names.first(where: { byteCount >= $0.unit }) else { return "\(byteCount) B" }
         let tenths = byteCount % unit * 10 / unit
         return tenths == 0 ? "\(byteCount / unit) \(name)" : "\(byteCount / unit).\(tenths) \(name)"

@@ -195,7 +195,9 @@ final class PeerLink {
             stream = nil
             isCongested = false
             giveUpParts()
-            if status.code == .notFound { expiresAt = min(expiresAt, clock.now + .milliseconds(Self.misdirectedLinkMilliseconds)) }
+            if status.code == .notFound {
+                expiresAt = min(expiresAt, clock.now + .milliseconds(Self.misdirectedLinkMilliseconds))
+            }
             onUnreachable()
             if status.code == .failedPrecondition { onHandshakeWanted() }
         }

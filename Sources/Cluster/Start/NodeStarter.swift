@@ -43,7 +43,8 @@ final class NodeStarter {
     private(set) var clientPort: ClientPort?
     var openedLog: DurableLog?
     var openedStores: [GroupID: StateStore] = [:]
-    private(set) lazy var log = RateLimitedLogger(logger, clock: environment.clock, limits: configuration.limits.telemetry)
+    private(set) lazy var log = RateLimitedLogger(
+        logger, clock: environment.clock, limits: configuration.limits.telemetry)
     var random: SeededRandom
 
     /// Until the node serves, whoever connects is turned away at once and tries again.

@@ -103,6 +103,22 @@ final class ScheduleBench {
 }
 
 final class SchedulesTests: XCTestCase {
+    func test_aFullNamespaceKeepsTheRunThatItCannotReplace() throws {
+        for policy in [Temporal.ScheduleOverlapPolicy.cancelOther, .terminateOther] {
+            let bench = try ScheduleBench()
+            try bench.create("@every 10s", policy)
+            bench.pass(to: 1_015)
+            let first = bench.engine.cache.runs[0]
+            let quota = ExecutionCommand.limitNamespace(limits: ["stored_bytes": 1 << 20], storedByteCount: 2 << 20)
+            XCTAssertEqual(bench.apply(quota), .done)
+            bench.pass(to: 1_025)
+            XCTAssertTrue(first.isRunning && !first.state.isCancelRequested, "\(policy)")
+            bench.apply(.limitNamespace(storedByteCount: 0))
+            bench.pass(to: 1_029)
+            XCTAssertFalse(first.isRunning && !first.state.isCancelRequested, "\(policy)")
+        }
+    }
+
     func test_overlapPolicies() throws {
         let cases: [(Temporal.ScheduleOverlapPolicy, during: [Int64], after: [Int64], skipped: Int64)] = [
             (.skip, [1_010], [], 2), (.bufferOne, [1_010], [1_020], 1), (.bufferAll, [1_010], [1_020], 0),

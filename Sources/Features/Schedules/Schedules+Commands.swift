@@ -153,6 +153,9 @@ extension Schedules: Scheduler {
                 engine.workflowIDByteCountMax(isSwiftWorkflow: start.function != nil) - advance.workflowID.utf8.count
             if case .refused(.alreadyStarted) = result, schedule.progress.renameTrigger(at: place, room: room) { break }
             rests = !schedule.progress.take(result, ofActionAt: place, execution, at: now, rules)
+        case .cancel where entry.namespace.isFull, .terminate where entry.namespace.isFull:
+            // The quota would refuse the run for which this one has to end.
+            rests = true
         case .cancel(let run):
             schedule.progress.running?.isCancelRequested = true
             var request = Temporal.RequestCancelWorkflowExecutionRequest(

@@ -48,6 +48,7 @@ final class LogRateLimiterTests: LoopTestCase {
             return Dictionary(lines.value.all.map { ($0.message, 1) }, uniquingKeysWith: +)
         }
         XCTAssertEqual(counts["changing configuration"], 1, "\(counts)")
-        XCTAssertEqual(counts.filter { $0.value > 1 }, [:], "not held back")
+        // Each removal is an administrative change, whose caller the log must name.
+        XCTAssertEqual(counts.filter { $0.value > 1 }, ["change": 5], "not held back")
     }
 }

@@ -30,8 +30,8 @@ final class CommandCoverageTests: XCTestCase {
             options.playCalmly(kind)
             let statistics = run(options, "\(kind)")
             XCTAssertGreaterThan(statistics.scenarios, 1, "\(kind)")
-            // Refused signals count as a disturbance, and that scenario has no rule with a time.
-            if kind != .signals { XCTAssertGreaterThan(statistics.calmScenarios, 0, "\(kind)") }
+            // Refused signals and starts count as a disturbance, and these scenarios have no rule with a time.
+            if kind != .signals, kind != .quotas { XCTAssertGreaterThan(statistics.calmScenarios, 0, "\(kind)") }
         }
         var failover = SimulationOptions(seed: 1)
         failover.onlyFailover = .liftedBound

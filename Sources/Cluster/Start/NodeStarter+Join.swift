@@ -111,6 +111,7 @@ extension NodeStarter {
         deadline: Nanoseconds, failure: (GRPCStatus, HostPort) -> NodeError
     ) async throws(NodeError) -> Response {
         let targets = joinTargets(found)
+        var refusal: (status: GRPCStatus, target: HostPort)?
         var attempt = 0
         while true {
             let target = targets[attempt % targets.count]
@@ -121,7 +122,11 @@ extension NodeStarter {
                 return try await client.call(path, request, type, timeout: timeout)
             } catch {
                 let isPassing = [.unavailable, .deadlineExceeded, .resourceExhausted].contains(error.code)
-                guard isPassing, environment.clock.now < deadline else { throw failure(error, target) }
+                // One peer's reason says more than the silence of the next.
+                if error.code != .deadlineExceeded { refusal = (error, target) }
+                guard isPassing, environment.clock.now < deadline else {
+                    throw failure(refusal?.status ?? error, refusal?.target ?? target)
+                }
             }
             attempt += 1
             await discovery.pause(Discovery.firstBackoff)

@@ -56,6 +56,7 @@ package final class Fence: Lease {
         let (state, bugs) = (state, group.injectedBugs)
         if bugs.contains(.leasesByArchivedIndex), node.archive.index > archivedIndex {
             renewals.didApply(at: 0, proposedAt: node.clock.continuousNow)
+            renewals.didArchive(through: LogIndex(.max))
         }
         archivedIndex = node.archive.index
         renewals.didArchive(through: archivedIndex)

@@ -7,7 +7,7 @@ import RaftoralReactor
 /// The command returns once the node is ready, so that a loop over the machines is a rolling restart. It also returns when the
 /// node cannot become ready by itself, because the same loop has yet to start the other nodes.
 final class ServiceState {
-    /// The time between two looks at the readiness of a node that systemd runs.
+    /// The interval between readiness checks of a node under systemd.
     private static let intervalMilliseconds: UInt64 = 250
 
     private let supervisor: Supervisor

@@ -77,7 +77,7 @@ public final class Security {
         for text in files.warningsAboutJWTs { logger.warning("\(text)") }
     }
 
-    /// Looks at the files, and at the keys of the provider.
+    /// Checks the files and the provider's keys for changes.
     func reload() {
         tick()
         keys?.hurry()

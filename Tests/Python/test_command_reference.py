@@ -14,7 +14,7 @@ COMMON = "Flags of all client commands"
 
 @pytest.fixture(scope="module")
 def help_of(program, tmp_path_factory):
-    """The help of a command. The tests share it, because a debug build is slow to print it."""
+    """The help of a command."""
     processes = Processes(program, tmp_path_factory.mktemp("help"))
 
     @functools.cache

@@ -18,7 +18,7 @@ export function setToken(text) {
 async function goToProvider() {
   const attempt = { state: randomId(), codeVerifier: randomId(32) };
   try {
-    // The provider's own session would sign in whoever comes to this browser next.
+    // Otherwise the provider's session would sign in this browser's next user.
     const { url = "" } = await post("BeginSignIn", { ...attempt, redirectUri: HOME, asksAgain: session().isSignedOut });
     sessionStorage.setItem(ATTEMPT_KEY, JSON.stringify({ ...attempt, hash: location.hash }));
     location.assign(url);

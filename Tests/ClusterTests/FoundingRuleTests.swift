@@ -40,6 +40,27 @@ final class FoundingRuleTests: XCTestCase {
         for (found, expected) in cases { XCTAssertTrue(found.contains(expected), "'\(found)' lacks '\(expected)'") }
     }
 
+    func test_foundersThatChangeTheirReleasePromiseAgain() {
+        var answers = ["a", "b", "c"].map { empty($0) }
+        let old = Roster(founders: answers.map(\.node))
+        var record = FoundingRecord(roster: old, commonTokens: ["a", "b"], founderCountMax: 3)
+        func step() -> FoundingRule.Step {
+            for place in answers.indices { answers[place].roster = record.roster }
+            return FoundingRule(own: answers[0].node, founderCount: 3, record: record).step(
+                after: PeerRound(answers: answers))
+        }
+        XCTAssertEqual(step(), .found(old))
+        answers[0].node.protocolLevel = 9
+        XCTAssertEqual(step(), .wait("b:1 runs another release. The first members need the same one"))
+        answers[2].member = DiscoveryResponse()
+        XCTAssertEqual(step(), .found(old))
+        answers[2].member = nil
+        for place in answers.indices { answers[place].node.protocolLevel = 9 }
+        guard case .promise(let next) = step() else { return XCTFail("\(step())") }
+        record = next
+        XCTAssertEqual(step(), .found(Roster(founders: answers.map(\.node))))
+    }
+
     /// Four nodes collect one answer at a time, so answers are as stale as they can be. Returns the clusters with a majority.
     private func clusterCount(seed: UInt64, bugs: NodeInjectedBugs) -> Int {
         var random = SeededRandom(seed: seed)

@@ -48,6 +48,14 @@ struct FoundingRule {
 
     private func isPromisedByAll(_ round: PeerRound) -> Bool {
         record.roster.has(own.token) && (hesitating(round).isEmpty || bugs.contains(.foundsWithoutPromises))
+            && hasFirstState(round)
+    }
+
+    /// A founder that has changed its release since the promise cannot derive the first state. It needs a member to fetch it from.
+    private func hasFirstState(_ round: PeerRound) -> Bool {
+        let founders = round.answers.filter { record.roster.has($0.node.token) }
+        return founders.contains { $0.member != nil }
+            || founders.allSatisfy { $0.node.protocolLevel == record.roster.founders.first?.protocolLevel }
     }
 
     private func hesitating(_ round: PeerRound) -> [Founder] {

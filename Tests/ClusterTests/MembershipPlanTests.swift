@@ -30,12 +30,42 @@ final class MembershipPlanTests: XCTestCase {
     func test_aSuccessorVotesOnlyInPlaceOfTheFormerMember() {
         var plan = MembershipPlan(
             leader: 1, wanted: [1, 2, 3, 4], removed: [], configuration: ConfState(voters: [1, 2, 3], learners: [4]),
-            fresh: [2, 3, 4], caughtUp: [2, 3, 4], longSilent: [], voterCountMax: 5, superseded: [3])
+            fresh: [2, 3, 4], caughtUp: [2, 3, 4], longSilent: [], voterCountMax: 5, superseded: [3: 4])
         XCTAssertEqual(plan.next, .none)
         plan.caughtUp = [2, 4]
         XCTAssertEqual(plan.next, .change([change(.addLearner, 3), change(.addVoter, 4)]))
-        plan.nonVoters = [4]
+        plan.caughtUp = [2]
         XCTAssertEqual(plan.next, .none)
+    }
+
+    func test_aFormerMemberLosesAVoteThatItsSuccessorCannotTake() {
+        for configuration in [ConfState(voters: [1, 2, 3], learners: [4]), ConfState(voters: [1, 2, 3, 4])] {
+            func step(fresh: Set<NodeID> = [2, 4], caughtUp: Set<NodeID> = [2, 4]) -> MembershipPlan.Step {
+                MembershipPlan(
+                    leader: 1, wanted: [1, 2, 3, 4], removed: [], configuration: configuration, fresh: fresh,
+                    caughtUp: caughtUp, longSilent: [], voterCountMax: 5, superseded: [3: 4],
+                    nonVoters: Set(configuration.learners)
+                ).next
+            }
+            XCTAssertEqual(step(), .change([change(.addLearner, 3)]))
+            XCTAssertEqual([step(fresh: []), step(caughtUp: [2]), step(caughtUp: [2, 3, 4])], [.none, .none, .none])
+        }
+    }
+
+    func test_aSuccessorTakesTheVoteOfItsOwnPredecessorFirst() {
+        let plan = MembershipPlan(
+            leader: 1, wanted: [1, 2, 3, 4, 5, 6, 7], removed: [],
+            configuration: ConfState(voters: [1, 2, 3, 4, 5], learners: [6, 7]),
+            fresh: [2, 3, 6], caughtUp: [2, 3, 6], longSilent: [], voterCountMax: 5, superseded: [4: 7, 5: 6])
+        XCTAssertEqual(plan.next, .change([change(.addLearner, 5), change(.addVoter, 6)]))
+    }
+
+    func test_aSuccessorAwaitsNobodyOnceItVotesInEveryGroup() {
+        let (both, learning) = (ConfState(voters: [1, 3, 4]), ConfState(voters: [1, 2, 3], learners: [4]))
+        var joint = ConfState(voters: [1, 2, 4])
+        joint.votersOutgoing = [1, 2, 3]
+        let found = [learning, joint, both].map { Replacements.awaits(4, voteOf: 3, in: [both, $0]) }
+        XCTAssertEqual(found, [true, true, false])
     }
 
     func test_aNonVoterGivesUpItsVoteOnlyIfTheOthersCanContinue() {

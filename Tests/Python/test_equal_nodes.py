@@ -207,6 +207,15 @@ def test_a_non_voter_never_votes_and_can_be_recovered(processes):
     assert site.found() != old and has(site.nodes[2], "paid")
 
 
+def test_a_voter_that_returns_empty_as_a_non_voter_leaves_no_dead_voter(processes):
+    site = Site(processes)
+    cluster = site.found()
+    site.lose(2)
+    put(site.nodes[0], "paid")
+    back = site.start(2, "--non-voter")
+    assert site.settle(non_voters=1) == cluster and has(back, "paid")
+
+
 def test_empty_nodes_found_no_cluster_over_an_archive(processes, tmp_path):
     archive = tmp_path / "archive"
     archive.mkdir()

@@ -30,8 +30,8 @@ struct MembershipPlan {
     /// Silent for so long that their places as voters may go to learners.
     var longSilent: Set<NodeID>
     var voterCountMax: Int
-    /// Members at whose address another node has joined.
-    var superseded: Set<NodeID> = []
+    /// Members at whose address another node has joined, each with that node.
+    var superseded: [NodeID: NodeID] = [:]
     var nonVoters: Set<NodeID> = []
 
     /// Whether there is nothing to do whoever is alive and has caught up, which is so nearly always.
@@ -48,7 +48,7 @@ struct MembershipPlan {
 
     /// Beside a superseded voter a new one would raise the majority, and the loss of its disk would stop the group permanently.
     private var changeOfVoters: Step? {
-        if stayingVoters.contains(where: superseded.contains) { return replacement }
+        if stayingVoters.contains(where: superseded.keys.contains) { return replacement ?? retirement }
         return promotion ?? succession ?? demotion
     }
 
@@ -58,7 +58,7 @@ struct MembershipPlan {
     /// The learner that becomes a voter next.
     private var successor: NodeID? {
         configuration.learners.ordered().first {
-            caughtUp.contains($0) && wanted.contains($0) && !superseded.contains($0) && !nonVoters.contains($0)
+            caughtUp.contains($0) && wanted.contains($0) && superseded[$0] == nil && !nonVoters.contains($0)
         }
     }
 
@@ -100,17 +100,30 @@ struct MembershipPlan {
         return .change([ConfChangeSingle(kind: .addVoter, node: successor)])
     }
 
+    private var formerVoters: [NodeID] {
+        stayingVoters.filter { superseded[$0] != nil && $0 != leader && !caughtUp.contains($0) }
+    }
+
     /// The superseded voter becomes a learner, so it loses nothing if it turns out to live.
     private var replacement: Step? {
         guard let successor,
-            let former = stayingVoters.first(where: {
-                superseded.contains($0) && $0 != leader && !caughtUp.contains($0)
-            }),
+            let former = formerVoters.first(where: { superseded[$0] == successor }) ?? formerVoters.first,
             isSafe(voters.filter { $0 != former } + [successor])
         else { return nil }
         return .change([
             ConfChangeSingle(kind: .addLearner, node: former), ConfChangeSingle(kind: .addVoter, node: successor),
         ])
+    }
+
+    /// No exchange will come if the node that works at the address never votes, or votes already.
+    private var retirement: Step? {
+        let former = formerVoters.first { former in
+            guard let newcomer = superseded[former], newcomer == leader || caughtUp.contains(newcomer) else {
+                return false
+            }
+            return (nonVoters.contains(newcomer) || voters.contains(newcomer)) && isSafe(voters.filter { $0 != former })
+        }
+        return former.map { .change([ConfChangeSingle(kind: .addLearner, node: $0)]) }
     }
 
     /// A voter that was restarted as a non-voter keeps its vote while the group needs it.

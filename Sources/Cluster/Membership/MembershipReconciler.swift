@@ -74,7 +74,8 @@ final class MembershipReconciler {
     private func isSettled(_ group: RaftGroup) -> Bool {
         MembershipPlan.isSettled(
             group.configuration, leader: node.id, wanted: membership.state.members.map(\.nodeID),
-            removed: removedNodeIDs) && !membership.state.members.contains(where: \.isNonVoter)
+            removed: removedNodeIDs)
+            && !membership.state.members.contains { $0.isNonVoter || $0.successorNodeID != .none }
     }
 
     /// With this node itself when a member said so: its own copy of the membership may never hear of it.
@@ -94,7 +95,8 @@ final class MembershipReconciler {
             // A new leader has heard of nobody yet.
             longSilent: now < group.leadingSince + patience
                 ? [] : Set(members.filter { now >= (peers.lastHeard[$0] ?? 0) + patience && $0 != node.id }),
-            voterCountMax: node.limits.node.voterCountMax, superseded: Set(superseded.map(\.nodeID)),
+            voterCountMax: node.limits.node.voterCountMax,
+            superseded: superseded.reduce(into: [:]) { $0[$1.nodeID] = $1.successorNodeID },
             nonVoters: Set(nonVoters.map(\.nodeID)))
     }
 

@@ -24,8 +24,18 @@ final class Replacements {
 
     /// The voter whose place this node is about to take.
     var awaitedPredecessor: NodeID? {
-        node.configuration.isNonVoter
-            ? nil : members.first { $0.successorNodeID == node.id && votes($0.nodeID) }?.nodeID
+        guard !node.configuration.isNonVoter else { return nil }
+        return members.first {
+            $0.successorNodeID == node.id && Self.awaits(node.id, voteOf: $0.nodeID, in: groups.map(\.configuration))
+        }?.nodeID
+    }
+
+    /// A successor may have got another member's vote, and then needs none from its predecessor.
+    static func awaits(_ successor: NodeID, voteOf former: NodeID, in groups: [ConfState]) -> Bool {
+        // Until a joint change ends, the group also needs a majority of the outgoing voters.
+        groups.contains { group in
+            [group.voters, group.votersOutgoing].contains { $0.contains(former) && !$0.contains(successor) }
+        }
     }
 
     func reconcile(now: Nanoseconds) {

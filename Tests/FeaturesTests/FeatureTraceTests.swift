@@ -38,10 +38,10 @@ private struct SchedulesAndJobs: TracedFeature {
         return records
     }
 
-    var nextDeadlineMilliseconds: Int64? { schedules.deadlines.first?.milliseconds }
+    var nextDeadlineMilliseconds: Int64? { schedules.deadlines.nextMilliseconds(in: engine) }
 
     func dueCommand(at now: Int64, index: LogIndex) -> (command: ExecutionCommand, namespace: String)? {
-        guard let due = schedules.deadlines.first, due.milliseconds <= now, let schedule = schedules[due.number]
+        guard let due = schedules.deadlines.due(at: now, in: engine, countMax: 1).first, let schedule = schedules[due]
         else { return nil }
         let target = schedule.nextTarget(
             at: now, schedule.definition, engine.zones, engine.rules, capacity: schedules.bufferCapacity)

@@ -57,7 +57,8 @@ final class ScheduleBench {
 
     /// Nil: nothing is due.
     func nextEntry() -> ExecutionCommand? {
-        guard let due = schedules.deadlines.first, due.milliseconds <= now * 1_000, let schedule = schedules[due.number]
+        guard let due = schedules.deadlines.due(at: now * 1_000, in: engine, countMax: 1).first,
+            let schedule = schedules[due]
         else { return nil }
         let target = schedule.nextTarget(
             at: now * 1_000, schedule.definition, engine.zones, engine.rules, capacity: schedules.bufferCapacity)
@@ -279,7 +280,8 @@ final class SchedulesTests: XCTestCase {
             return XCTFail("beyond the limit")
         }
         bench.apply(.deleteNamespace(.init()), in: "shop")
-        XCTAssertEqual([bench.schedules.count, bench.schedules.byteCount, bench.schedules.deadlines.count], [0, 0, 0])
+        XCTAssertEqual([bench.schedules.count, bench.schedules.byteCount], [0, 0])
+        XCTAssertTrue(bench.schedules.deadlines.hasExactly([]))
         XCTAssertEqual(try bench.create("@every 10s", .bufferAll), .done)
         bench.schedules.byteCountLimit = 0
         bench.pass(to: 1_040)

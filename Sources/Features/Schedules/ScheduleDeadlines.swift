@@ -3,7 +3,7 @@ import RaftoralEngineMessages
 import RaftoralTelemetry
 import RaftoralWorkflows
 
-/// The leader proposes an entry for each schedule that is due. While none is, a tick costs one comparison.
+/// The leader proposes an entry for each schedule that is due. A tick reads no other schedule.
 final class ScheduleDeadlines: TimedJob {
     /// Schedules for which the leader proposes entries at once.
     private static let batchCountMax = 256
@@ -18,7 +18,7 @@ final class ScheduleDeadlines: TimedJob {
     private var workflows: Workflows? { weakWorkflows?.object }
     private var schedules: Schedules? { workflows?.engine.scheduler as? Schedules }
 
-    var nextDueMilliseconds: Int64? { schedules?.deadlines.first?.milliseconds }
+    var nextDueMilliseconds: Int64? { workflows.flatMap { schedules?.deadlines.nextMilliseconds(in: $0.engine) } }
 
     func tick() {
         guard inFlightCount == 0, let workflows, workflows.group.isLeader, let schedules, !schedules.deadlines.isEmpty,
@@ -26,11 +26,10 @@ final class ScheduleDeadlines: TimedJob {
         else { return }
         let now = workflows.group.milliseconds
         var (due, byteCount): ([Schedule], Int) = ([], 0)
-        schedules.deadlines.ascending { deadline in
-            guard deadline.milliseconds <= now, let schedule = schedules[deadline.number] else { return false }
+        for number in schedules.deadlines.due(at: now, in: workflows.engine, countMax: Self.batchCountMax) {
+            guard byteCount <= Self.batchByteCount, let schedule = schedules[number] else { break }
             due.append(schedule)
             byteCount += schedule.byteCount
-            return due.count < Self.batchCountMax && byteCount <= Self.batchByteCount
         }
         inFlightCount = due.count
         for schedule in due {

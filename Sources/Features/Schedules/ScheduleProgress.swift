@@ -55,6 +55,19 @@ extension ScheduleProgress {
         return buffer.count { !isHeld($0) } < Self.backfilledCount ? place : nil
     }
 
+    /// From when on `collect` has something to do, if no action leaves the buffer.
+    var nextCollectionMilliseconds: Int64? {
+        if nextBackfill != nil { return 0 }
+        return isActive && nextMilliseconds > 0 && takesTimes(startingCount: 1) ? nextMilliseconds : nil
+    }
+
+    private func takesTimes(startingCount: Int) -> Bool {
+        policies.overlapPolicy != .allowAll || buffer.count(where: { $0.overlap == .allowAll }) < startingCount
+    }
+
+    /// Before the first start it is the time of the creation.
+    var lastStartMilliseconds: Int64 { recent.last?.actualTime?.milliseconds ?? createdMilliseconds }
+
     /// Call it after each change.
     /// - Parameter rests: the change has achieved nothing, and the same again would achieve nothing, either.
     mutating func settle(at now: Int64, _ rules: Rules, rests: Bool = false) {
@@ -110,8 +123,7 @@ extension ScheduleProgress {
     {
         var count = 0
         while isActive, nextMilliseconds > 0, nextMilliseconds <= now, count < Self.collectedCountMax,
-            times.leftStepCount > 0,
-            policies.overlapPolicy != .allowAll || buffer.count(where: { $0.overlap == .allowAll }) < startingCount
+            times.leftStepCount > 0, takesTimes(startingCount: startingCount)
         {
             if nextSeconds > 0 {
                 count += 1

@@ -52,7 +52,7 @@ extension Schedule {
         guard let cause = suspectedCause else { return nil }
         guard cause == .blocked else {
             // A pause from below protocol level 8 has no time.
-            let lastStart = progress.recent.last?.actualTime?.milliseconds ?? progress.createdMilliseconds
+            let lastStart = progress.lastStartMilliseconds
             return ScheduleTrouble(
                 namespace: namespace, scheduleID: id, cause: cause,
                 sinceMilliseconds: progress.pausedMilliseconds > 0 ? progress.pausedMilliseconds : lastStart,
@@ -62,7 +62,8 @@ extension Schedule {
         guard now - progress.blockedMilliseconds >= (progress.blockedCount >= 10 ? 60_000 : 3_600_000) else {
             return nil
         }
-        let reason = progress.running.map { "workflow \($0.workflowID) has not ended" } ?? "its workflow id is taken"
+        let obstacle = progress.operation == nil ? "its workflow id is taken" : "a quota or a limit refuses new runs"
+        let reason = progress.running.map { "workflow \($0.workflowID) has not ended" } ?? obstacle
         return ScheduleTrouble(
             namespace: namespace, scheduleID: id, cause: cause, sinceMilliseconds: progress.blockedMilliseconds,
             detail: "its last \(progress.blockedCount) times have started nothing, because \(reason)",

@@ -8,15 +8,6 @@ import RaftoralWorkflows
 /// The schedules of a group. All of them are in memory, in the order in which they are due. The state store has a copy for restarts
 /// and lists.
 package final class Schedules: Feature {
-    struct Deadline: Comparable {
-        let milliseconds: Int64
-        let number: LogIndex
-
-        static func < (one: Self, other: Self) -> Bool {
-            (one.milliseconds, one.number) < (other.milliseconds, other.number)
-        }
-    }
-
     /// Keeps the table small that has all schedules.
     private final class Box {
         let schedule: Schedule
@@ -32,7 +23,7 @@ package final class Schedules: Feature {
     private var numbers: [Namespace.Number: [UTF8Key: LogIndex]] = [:]
     /// By the first run of each chain that a schedule waits for.
     private var watchers: [String: LogIndex] = [:]
-    private(set) var deadlines = ChunkedSortedSet<Deadline>()
+    private(set) var deadlines = DueSchedules()
     private(set) var byteCount = 0
     /// Those that may have a trouble.
     private(set) var suspects: Set<LogIndex> = []
@@ -82,9 +73,7 @@ package final class Schedules: Feature {
         let accountedCount = list.reduce(0) { $0 + $1.progress.accountedCount }
         if accountedCount != takenCount { return "the schedules account for \(accountedCount) of \(takenCount) times" }
         if byteCount != list.reduce(0, { $0 + $1.byteCount }) { return "the schedules do not have \(byteCount) bytes" }
-        let due = list.map { Deadline(milliseconds: $0.progress.dueMilliseconds, number: $0.number) }
-            .filter { $0.milliseconds > 0 }
-        if due.count != deadlines.count || !due.allSatisfy(deadlines.contains) { return "the due schedules differ" }
+        if !deadlines.hasExactly(list) { return "the due schedules differ" }
         if Set(watchers.keys) != Set(list.flatMap(\.progress.watchedRunIDs)) { return "the watched runs differ" }
         let suspected = list.filter { $0.suspectedCause != nil }.map(\.number)
         return Set(suspected) == suspects ? nil : "the schedules with a trouble differ"
@@ -146,15 +135,14 @@ package final class Schedules: Feature {
         if let old {
             byteCount -= old.byteCount
             suspects.remove(old.number)
-            _ = deadlines.remove(Deadline(milliseconds: old.progress.dueMilliseconds, number: old.number))
+            deadlines.remove(old)
             for runID in old.progress.watchedRunIDs { watchers[runID] = nil }
             if new == nil { (all[old.number], numbers[old.namespace, default: [:]][UTF8Key(old.id)]) = (nil, nil) }
         }
         guard let new else { return }
         byteCount += new.byteCount
         if new.suspectedCause != nil { suspects.insert(new.number) }
-        let due = new.progress.dueMilliseconds
-        if due > 0 { deadlines.insert(Deadline(milliseconds: due, number: new.number)) }
+        deadlines.insert(new)
         for runID in new.progress.watchedRunIDs { watchers[runID] = new.number }
         all[new.number] = Box(new)
         if old == nil { numbers[new.namespace, default: [:]][UTF8Key(new.id)] = new.number }

@@ -58,7 +58,8 @@ package final class Workflows: GroupService {
             call.respond(dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number))
         }
         router.hasNamespace = { [machine] in machine.engine.namespaces[$0] != nil }
-        router.admission.tenants.callsPerSecond = { [weak machine] in machine?.engine.namespaces[$0]?.callsPerSecondMax
+        router.admission.tenants.callsPerSecond = { [weak weakTarget] in
+            weakTarget?.object.engine.namespaces[$0]?.callsPerSecondMax
         }
         machine.admission = router.admission
         router.catchUp = { [self] call, body in read(for: call) { _ in body() } }

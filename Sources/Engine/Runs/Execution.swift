@@ -72,7 +72,7 @@ public final class Execution {
     var attributeTypes: SearchAttributeTypes { namespace?.record.searchAttributes ?? [:] }
 
     public var request: Temporal.StartWorkflowExecutionRequest { state.request }
-    public var isRunning: Bool { state.status == .running }
+    public var isRunning: Bool { if case .running = state.status { true } else { false } }
     public var execution: Temporal.WorkflowExecution { .init(workflowID: request.workflowID, runID: state.runID) }
 
     // MARK: - Events

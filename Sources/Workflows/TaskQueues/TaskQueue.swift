@@ -38,6 +38,13 @@ package struct TaskQueueKey: Hashable, Comparable {
         return key
     }
 
+    /// A workflow looks up a dozen keys, and the derived method would feed the hasher twice as many words.
+    package func hash(into hasher: inout Hasher) {
+        hasher.combine(namespace &* 4 &+ UInt32(truncatingIfNeeded: kind.rawValue))
+        bytes.hash(into: &hasher)
+        version.hash(into: &hasher)
+    }
+
     package static func < (one: Self, other: Self) -> Bool {
         (one.namespace, one.bytes, one.kind.rawValue, one.version)
             < (other.namespace, other.bytes, other.kind.rawValue, other.version)

@@ -45,7 +45,8 @@ xctest() {
         [ -d "$bin/${module}Tests.build" ] ||
             { echo "test: Tests/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
     done
-    python3 -B scripts/xctest.py "$program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}" || code=1
+    python3 -B scripts/xctest.py "$program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}" | tee "$part_logs/xctest.log" ||
+        code=1
     "$program" --testing-library swift-testing || code=1
     return "$code"
 }
@@ -57,7 +58,8 @@ python_tests() {
     local python
     python=$(scripts/venv.sh) || return 1
     RAFTORAL="$bin/raftoral" "$python" -m pytest Tests/Python -q --durations 10 \
-        -n "${TEST_JOBS:-$((cores + 1))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0
+        -n "${TEST_JOBS:-$((cores + 1))}" --dist loadfile --no-loadscope-reorder --max-worker-restart 0 |
+        tee "$part_logs/python.log"
 }
 
 # Other seeds for each change, drawn from what is tested: whoever tests the same sources gets the same ones, so that a rare
@@ -101,4 +103,6 @@ stop_after_failure
 ! wanted fuzz || finish_part fuzz
 scripts/reference-data.sh || (($? == 1)) || failed=1
 table
+# The runners' own lists of failures are far above by now.
+((failed == 0)) || grep -shE '^(E   |(FAILED|ERROR) [A-Z])' "$part_logs"/{xctest,python}.log | cut -c -200 | tail -n 12
 exit "$failed"

@@ -236,7 +236,8 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
 // ArgumentParser validates all declarations again and again, and each command of a test takes ten times as long.
 if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
     for target in package.targets {
-        let flags = target.type == .regular ? ["-assert-config", "Debug"] : ["-Onone"]
+        let isLibrary = target.type == .regular && target.path?.hasPrefix("Sources/") == true
+        let flags = isLibrary ? ["-assert-config", "Debug"] : ["-Onone"]
         target.swiftSettings? += [.define("DEBUG"), .unsafeFlags(flags + ["-enable-testing", "-disable-cmo"])]
     }
 }

@@ -10,16 +10,16 @@ targets=("$@")
     {task,activity,query,nexus,callback,history,list,poll,conflict}-token)
 
 export RAFTORAL_FUZZ=1 SWIFT_BACKTRACE=enable=no
+# The address sanitizer makes the same checks by calls instead of inline code, which saves a quarter of the build.
 scripts/swift-build.sh --product raftoral-fuzz --sanitize=fuzzer --sanitize=address --scratch-path .build/fuzz \
+    -Xswiftc -Xllvm -Xswiftc -asan-instrumentation-with-call-threshold=0 \
     -debug-info-format "${DEBUG_INFO:-none}" --disable-index-store --no-verifiers >.build/fuzz.log 2>&1 ||
     { tail -n 20 .build/fuzz.log >&2; exit 1; }
 program=$(find .build/fuzz -path '*/debug/raftoral-fuzz' -type f | head -n 1)
 mkdir -p .build/fuzz-findings
-# libFuzzer handles SIGINT itself, so the shell would continue with the next target.
-trap 'exit 130' INT
-failed=0
-for target in "${targets[@]}"; do
-    log=.build/fuzz-findings/$target.log corpus=()
+
+fuzz() {
+    local target=$1 log=.build/fuzz-findings/$1.log corpus=() bound
     if [ -z "${RUNS_EACH:-}" ]; then
         corpus=(".build/fuzz-corpus/$target")
         mkdir -p "${corpus[@]}"
@@ -35,7 +35,11 @@ for target in "${targets[@]}"; do
     else
         echo "fuzz $target: FAILED, see $log" >&2
         tail -n 30 "$log" >&2
-        failed=1
+        return 1
     fi
-done
-exit "$failed"
+}
+export program
+export -f fuzz
+# One target on each core. libFuzzer handles SIGINT itself; the status 255 keeps xargs from starting the next target.
+# shellcheck disable=SC2016
+printf '%s\n' "${targets[@]}" | xargs -n 1 -P "$(nproc)" bash -c 'trap "exit 255" INT; fuzz "$0"' || exit 1

@@ -135,7 +135,9 @@ package final class Router {
         let check = requestCheck(route.method.path)
         // The calls that go to the leader, such as polls, cause no event in their caller's name.
         let causesEvents = route.method.audit != .none && route.method.node == .any
+        let isSheddable = route.kind == .start && route.method.node == .any && route.method.path.hasPrefix("/temporal.")
         server.unary(route.method.path) { [self] call, bytes in
+            if isSheddable, shed(call, bytes, needing: route.method.role) { return }
             if causesEvents, let identify { call.principal = identify(call.caller) }
             receive(call, bytes, route, check)
         }
@@ -150,6 +152,16 @@ package final class Router {
             }
         }
         return route
+    }
+
+    /// Refuses a start that admission would refuse, without checking or decoding it. False: the call takes the usual steps.
+    private func shed(_ call: UnaryCall, _ bytes: UnsafeRawBufferPointer, needing role: Method.Role) -> Bool {
+        // Each start of Temporal's API has its namespace in field 1. A line of the audit log needs the decoded request.
+        guard let tenant = admission.sheddingTenant(named: bytes.protobufField(1)), call.record == nil,
+            caller(of: call, has: role, in: tenant.name)
+        else { return false }
+        if admission.tenants.charge(call, to: tenant.name) { admission.refuse(call, of: tenant, sheds: true) }
+        return true
     }
 
     @inline(__always)
@@ -180,7 +192,9 @@ package final class Router {
     @inline(__always)
     private func admit<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>, byteCount: Int) {
         call.audited?.request = .decoded(request)
-        if let refusal = refusal(of: call, route.method, in: request.requestedNamespace) { return call.fail(refusal) }
+        if access != nil, let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
+            return call.fail(refusal)
+        }
         if route.countsForQuota, !admission.tenants.charge(call, to: request.namespaceName) { return }
         let call = guarded(call, route)
         guard let timeout = route.timeoutMilliseconds, call.deadline == nil else {

@@ -52,9 +52,9 @@ extension ServiceCall {
 
 extension UnaryCall: ServiceCall {
     package var origin: Caller? { caller }
-    package var trace: TraceContext? { TraceContext(metadata) }
-    package var supportedFeatures: String { metadata["supported-features"] ?? "" }
-    package var clientName: String { metadata["client-name"] ?? "" }
+    package var trace: TraceContext? { header("traceparent") == nil ? nil : TraceContext(metadata) }
+    package var supportedFeatures: String { header("supported-features") ?? "" }
+    package var clientName: String { header("client-name") ?? "" }
 }
 
 extension TraceContext {

@@ -44,6 +44,12 @@ package struct StatusDetails: Sendable {
         return Self("temporal.api.errordetails.v1.NamespaceNotFoundFailure", failure)
     }
 
+    func prepare(_ failure: GRPCStatus) -> PreparedFailure {
+        var trailers = Metadata()
+        trailers.add(UnaryCall.detailsName, bytes: status(failure))
+        return PreparedFailure(failure, trailers: trailers)
+    }
+
     func status(_ status: GRPCStatus) -> [UInt8] {
         var output = [UInt8]()
         output.appendField(StatusField.code, varint: UInt64(status.code.rawValue))

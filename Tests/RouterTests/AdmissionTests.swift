@@ -84,6 +84,52 @@ final class AdmissionTests: XCTestCase {
         }
     }
 
+    func test_tasksThatWaitForAMomentDoNotSlowStarts() {
+        let node = ModelNode()
+        node.commandTime = 1_000
+        node.flood(2_000, .start, of: "loud")
+        node.flood(1_000, .report, of: "loud")
+        for round in 0..<400 {
+            if round % 4 != 0 { node.admission.noteBacklog() }
+            node.turn()
+        }
+        XCTAssertEqual(node.doneCounts["loud"], 1_000 + 512)
+    }
+
+    func test_promptCommandsWidenTheWindowToItsLimitAndSlowOnesNarrowIt() {
+        let node = ModelNode()
+        (node.writeTime, node.commandTime) = (1_000_000, 0)
+        node.admission.noteActivity(of: "elsewhere")
+        node.flood(100, .request, of: "loud", byteCount: (1 << 20) - 8_192)
+        node.turn(count: 40)
+        node.turn()
+        XCTAssertEqual(node.doneCounts["loud"], 64)
+        node.writeTime = 10_000_000
+        node.turn(count: 40)
+        var exposition = Exposition()
+        node.admission.collect(into: &exposition)
+        XCTAssertTrue(exposition.text.contains("raftoral_admission_window_bytes 65536\n"))
+    }
+
+    func test_afterAStartHasWaitedInVainTheLineStaysShortUntilTheFloodPauses() {
+        for (waited, waitingCount): (UInt64, Int) in [(999, 1_100), (1_000, 1_024)] {
+            let (node, first) = (fullNode(), ModelNode.Call())
+            func keptCount(_ count: Int, _ kind: LoadKind = .start, of name: String = "loud") -> Int {
+                (0..<count).count { _ in node.call(kind, of: name).failure == nil }
+            }
+            first.deadline = node.clock.now + .milliseconds(2 * waited)
+            node.call(.start, of: "loud", first)
+            node.stall(milliseconds: waited)
+            XCTAssertEqual(first.failure, .resourceExhausted)
+            XCTAssertEqual(keptCount(1_100), waitingCount)
+            XCTAssertEqual([keptCount(1_100, of: "quiet"), keptCount(1, .request)], [1_100, 1])
+            for pause: UInt64 in [999, 999, 1_000] where waitingCount == 1_024 {
+                node.stall(milliseconds: pause)
+                XCTAssertEqual(keptCount(1), pause == 1_000 ? 1 : 0)
+            }
+        }
+    }
+
     func test_reportsGoFirstAndNoKindStarves() {
         let node = fullNode()
         let calls = [LoadKind.start, .request, .poll, .report].map { kind in

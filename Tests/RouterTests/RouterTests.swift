@@ -17,6 +17,7 @@ final class RouterTests: XCTestCase {
         var protocolLevel = Version.protocolLevel
         let isRunning = true
         private(set) var answer: [UInt8] = []
+        private(set) var trailers = Metadata()
         var served: [String] = []
         private(set) var address = HostPort(host: "127.0.0.1", port: 0)
         private(set) lazy var router = Router(server: server, group: self, environment: environment, limits: limits)
@@ -51,11 +52,12 @@ final class RouterTests: XCTestCase {
                 limits: limits.wire, random: SeededRandom(seed: 1))
             defer { channel.close() }
             var status: GRPCStatus?
-            _ = channel.unary(path, request, timeout: .seconds(120), waitForReady: false) { [self] result in
+            let call = channel.unary(path, request, timeout: .seconds(120), waitForReady: false) { [self] result in
                 answer = (try? result.get()) ?? []
                 if case .failure(let failure) = result { status = failure } else { status = GRPCStatus(.ok, "") }
             }
             loop.run(until: { status != nil })
+            trailers = call.responseTrailers
             return try XCTUnwrap(status)
         }
 
@@ -144,6 +146,32 @@ final class RouterTests: XCTestCase {
             try member.ask(Request.methodPath, Request(taskToken: Array("shop".utf8)).encoded()).message, "shop")
         XCTAssertEqual(
             try member.ask(Request.methodPath, Request(taskToken: Array("bank".utf8)).encoded()).code, .unauthenticated)
+    }
+
+    func test_aNamespaceThatShedsLoadRefusesTheStartsOfItsOwnCallersUnread() throws {
+        let member = try Member(try makeLoop())
+        let (admission, path) = (member.router.admission, Temporal.StartWorkflowExecutionRequest.methodPath)
+        member.router.serve { (call, _: Temporal.StartWorkflowExecutionRequest) in call.fail(.aborted, "served") }
+        func flood() { admission.wait(ModelNode.Call(), .start, of: "shop", byteCount: 100_000) {} }
+        func start(in namespace: String, garbage: [UInt8] = [], role: String = "admin") throws -> GRPCStatus {
+            member.router.open(access: AccessControl(.init(policy: try AccessPolicy(parsing: "anyone \(role)"))))
+            // This hook runs just before the decision, so the flood has not paused even on a slow machine.
+            member.router.server.authorizePatiently { _ in
+                flood()
+                return nil
+            }
+            return try member.ask(
+                path, Temporal.StartWorkflowExecutionRequest(namespace: namespace).encoded() + garbage)
+        }
+        XCTAssertEqual(try start(in: "shop", garbage: [0xFF]).code, .invalidArgument)
+        for _ in 0..<2_000 { flood() }
+        XCTAssertEqual(
+            try start(in: "shop", garbage: [0xFF]),
+            GRPCStatus(.resourceExhausted, "namespace shop overloads the node: try again later"))
+        let details = try XCTUnwrap(member.trailers.bytes("grpc-status-details-bin").first)
+        XCTAssertEqual(NumberedFields(details[...]).parts(3).first?.parts(2).first?.number(1), 3, "SYSTEM_OVERLOADED")
+        XCTAssertEqual(try start(in: "default").message, "served")
+        XCTAssertEqual(try start(in: "shop", role: "admin:default").code, .unauthenticated)
     }
 
     func test_aNodeCatchesUpBeforeItDeniesANamespace() throws {

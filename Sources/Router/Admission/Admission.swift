@@ -16,6 +16,10 @@ package final class Admission {
     static let reportWaitMillisecondsMax: UInt64 = 250
     /// Waiting calls of one namespace that proceed or are refused in one turn.
     static let releasedCountPerTurnMax = 256
+    /// The starts that may wait while their namespace sheds load. Further ones are refused at once.
+    static let sheddingStartCountMax = 1_024
+    /// A namespace sheds load for this long after one of its starts was refused for lack of room, or has waited this long in vain.
+    static let sheddingMilliseconds: UInt64 = 1_000
 
     /// What the group can take.
     package enum Intake {
@@ -71,8 +75,9 @@ package final class Admission {
     ) {
         let (tenant, now) = (tenants[namespace], clock.now)
         let (lane, byteCount) = (tenant.lane(kind), byteCount + AdmissionWindow.workOverheadByteCount)
-        guard makeRoom(forByteCount: byteCount, kind, of: tenant) else {
-            return kind.isRefusable ? refuse(call, of: tenant) : run(in: lane, of: tenant, proceed)
+        guard kind != .start || !isShedding(tenant), makeRoom(forByteCount: byteCount, kind, of: tenant) else {
+            return kind.isRefusable
+                ? refuse(call, of: tenant, sheds: kind == .start) : run(in: lane, of: tenant, proceed)
         }
         let patience = min(
             .milliseconds(kind == .report ? Self.reportWaitMillisecondsMax : Self.shareWaitMillisecondsMax),
@@ -115,7 +120,7 @@ package final class Admission {
             if loudest === tenant, kind == .start || kind == lane.kind { return false }
             guard let newest = lane.waiting.popLast() else { return false }
             didRemove(newest, of: loudest)
-            refuse(newest.call, of: loudest)
+            refuse(newest.call, of: loudest, sheds: lane.kind == .start)
         }
         return true
     }
@@ -127,9 +132,26 @@ package final class Admission {
         tenant.counts.waitedTime &+= clock.now - waiting.arrival
     }
 
-    private func refuse(_ call: any ServiceCall, of tenant: Tenant) {
+    // MARK: - Refusing
+
+    private func isShedding(_ tenant: Tenant) -> Bool {
+        tenant.starts.waiting.count >= Self.sheddingStartCountMax && clock.now < tenant.shedsUntil
+    }
+
+    /// Returns the tenant of this name if `wait` would refuse its next start. Reads the name only while calls wait.
+    @inline(__always)
+    func sheddingTenant(named name: @autoclosure () -> UnsafeRawBufferPointer?) -> Tenant? {
+        guard !line.isEmpty, let name = name() else { return nil }
+        return line.first { isShedding($0) && $0.name.utf8.elementsEqual(name) }
+    }
+
+    func refuse(_ call: any ServiceCall, of tenant: Tenant, sheds: Bool) {
         tenant.counts.overloadCount += 1
-        call.fail(tenant.overload, details: .overloaded)
+        if sheds { tenant.shedsUntil = clock.now + .milliseconds(Self.sheddingMilliseconds) }
+        guard let call = call as AnyObject as? UnaryCall else {
+            return call.fail(tenant.overload.status, details: .overloaded)
+        }
+        call.fail(prepared: tenant.overload)
     }
 
     // MARK: - The turn
@@ -163,7 +185,9 @@ package final class Admission {
             if isDue || !lane.kind.isRefusable {
                 run(in: lane, of: tenant, first.proceed)
             } else {
-                refuse(first.call, of: tenant)
+                // A caller with a short timeout proves no overload.
+                let wasPatient = now >= first.arrival + .milliseconds(Self.sheddingMilliseconds)
+                refuse(first.call, of: tenant, sheds: lane.kind == .start && wasPatient)
             }
             return true
         }

@@ -23,9 +23,11 @@ struct AdmissionWindow {
     private static let roundsPerProbe = 3
     /// A probe has one call of each kind and namespace in flight, so it gets a smaller factor than an idle node.
     private static let probeFactor: UInt64 = 3
+    /// Tasks also wait for a moment when they just miss a poll. Workers are behind only after so many such rounds in a row.
+    private static let roundsOfPassingBacklog = 3
 
     private(set) var byteCount = Self.windowByteCountMin
-    /// How much of a flood of starts the workers keep up with. It shrinks while they take tasks that had to wait.
+    /// How much of a flood of starts the workers keep up with. It shrinks while they keep taking tasks that had to wait.
     private(set) var startByteCount = Self.windowByteCountMin
     /// The time of a command on an idle node. It begins low, because the first command may meet a flood.
     private var idleTime = Self.promptCommandMicroseconds * 1_000 / Self.slowdownFactorMax
@@ -33,6 +35,8 @@ struct AdmissionWindow {
     private var recentTime: Nanoseconds = 0
     /// The rounds in a row that have widened the window, or narrowed it if this is negative.
     private var streak = 0
+    /// The rounds in a row in which workers have taken tasks that had to wait.
+    private var backlogStreak = 0
     private var round = Round(start: 0)
     private var probe = Probe()
 
@@ -118,9 +122,11 @@ struct AdmissionWindow {
             streak = max(streak, 0) + 1
             byteCount = min(Self.windowByteCountMax, byteCount + byteCount / (streak > 3 ? 2 : 8))
         }
-        startByteCount =
-            isWanted && !round.hasBacklog
-            ? min(Self.loneStartByteCount, startByteCount + startByteCount / 16)
-            : max(Self.windowByteCountMin, startByteCount - startByteCount / 8)
+        backlogStreak = round.hasBacklog ? backlogStreak + 1 : 0
+        if !isWanted || backlogStreak > Self.roundsOfPassingBacklog {
+            startByteCount = max(Self.windowByteCountMin, startByteCount - startByteCount / 16)
+        } else if backlogStreak == 0 {
+            startByteCount = min(Self.loneStartByteCount, startByteCount + startByteCount / 16)
+        }
     }
 }

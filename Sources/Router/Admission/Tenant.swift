@@ -25,15 +25,19 @@ final class Tenant {
     let name: String
     let counts: TenantCounts
     let (reports, polls, requests, starts) = (Lane(.report), Lane(.poll), Lane(.request), Lane(.start))
+    private lazy var pollsFirst = [reports, polls, requests, starts]
+    private lazy var requestsFirst = [reports, requests, polls, starts]
     var flyingByteCount = 0
     var waitingByteCount = 0
     var isInLine = false
+    /// Up to this time its line of starts is kept short, because a long one has not helped.
+    var shedsUntil: Nanoseconds = 0
     /// The quota has paid for the calls up to this time.
     private var paidUntil: Nanoseconds = 0
 
     /// An overloaded node sends this often, so it is made once.
-    private(set) lazy var overload = GRPCStatus(
-        .resourceExhausted, "namespace \(name) overloads the node: try again later")
+    private(set) lazy var overload = StatusDetails.overloaded.prepare(
+        GRPCStatus(.resourceExhausted, "namespace \(name) overloads the node: try again later"))
 
     init(_ name: String, _ counts: TenantCounts) { (self.name, self.counts) = (name, counts) }
 
@@ -49,8 +53,7 @@ final class Tenant {
 
     /// The most urgent lane comes first. Polls and requests are equals, so the older call decides between them.
     var lanes: [Lane] {
-        polls.waiting.first?.arrival ?? .max <= requests.waiting.first?.arrival ?? .max
-            ? [reports, polls, requests, starts] : [reports, requests, polls, starts]
+        polls.waiting.first?.arrival ?? .max <= requests.waiting.first?.arrival ?? .max ? pollsFirst : requestsFirst
     }
 
     /// Takes one call from the quota, which saves up for one second. False: it is used up.

@@ -18,7 +18,7 @@ enum GRPCHeaders {
     static func submitTrailers(
         _ status: GRPCStatus, _ trailers: Metadata, to connection: HTTP2Connection, _ streamID: Int32, isPeerDone: Bool
     ) {
-        if status == .ok, trailers.isEmpty {
+        if status.isOK, status.message.isEmpty, trailers.isEmpty {
             nghttp2_submit_trailer(connection.session, streamID, ok.start, ok.count)
         } else {
             var fields = HeaderFields()
@@ -30,25 +30,32 @@ enum GRPCHeaders {
     }
 
     /// A status without messages: one header block that is also the last.
-    static func submitTrailersOnly(
-        _ status: GRPCStatus, _ metadata: Metadata, _ trailers: Metadata, to connection: HTTP2Connection,
-        _ streamID: Int32, isPeerDone: Bool
-    ) {
+    static func trailersOnly(
+        _ status: GRPCStatus, _ metadata: Metadata, _ trailers: Metadata, message: HeaderFields.Indexing = .never
+    ) -> HeaderFields {
         var fields = HeaderFields()
         fields.add(response)
         fields.add(metadata)
-        add(status, to: &fields)
+        add(status, to: &fields, message: message)
         fields.add(trailers)
+        return fields
+    }
+
+    static func submit(
+        trailersOnly fields: HeaderFields, to connection: HTTP2Connection, _ streamID: Int32, isPeerDone: Bool
+    ) {
         fields.withFields { _ = nghttp2_submit_response(connection.session, streamID, $0, $1, nil) }
         if !isPeerDone { connection.resetWhenAnswered(streamID) }
         connection.flushLater()
     }
 
-    private static func add(_ status: GRPCStatus, to fields: inout HeaderFields) {
+    private static func add(
+        _ status: GRPCStatus, to fields: inout HeaderFields, message: HeaderFields.Indexing = .never
+    ) {
         fields.add("grpc-status", String(status.code.rawValue).utf8)
         guard !status.message.isEmpty else { return }
         fields.add(
             "grpc-message",
-            PercentEncoding.encode(status.message, byteCountMax: GRPCStatus.messageByteCountMax), .never)
+            PercentEncoding.encode(status.message, byteCountMax: GRPCStatus.messageByteCountMax), message)
     }
 }

@@ -110,6 +110,8 @@ struct CapturedMetadata {
     var byteCount: Int { bytes.count + (authorization?.text.utf8.count ?? 0) }
 
     mutating func append(name: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) {
+        // The usual fields of an SDK fit into one allocation.
+        if bytes.isEmpty { bytes.reserveCapacity(256) }
         withUnsafeBytes(of: (UInt32(name.count), UInt32(value.count))) { bytes.append(contentsOf: $0) }
         bytes.append(contentsOf: name)
         bytes.append(contentsOf: value)
@@ -131,14 +133,29 @@ struct CapturedMetadata {
         return metadata
     }
 
+    func firstText(_ wanted: StaticString) -> String? {
+        var text: String?
+        forEachField { name, value in
+            if name == wanted, text == nil, Metadata.isLegal(value: value) {
+                text = String(decoding: value, as: UTF8.self)
+            }
+        }
+        return text
+    }
+
     func forEach(_ body: (_ name: String, _ value: Slice<UnsafeRawBufferPointer>) -> Void) {
+        forEachField { body(String(decoding: $0, as: UTF8.self), $1) }
+    }
+
+    private func forEachField(_ body: (_ name: UnsafeRawBufferPointer, _ value: Slice<UnsafeRawBufferPointer>) -> Void)
+    {
         bytes.withUnsafeBytes { bytes in
             var index = 0
             while index < bytes.count {
                 let nameCount = Int(bytes.loadUnaligned(fromByteOffset: index, as: UInt32.self))
                 let valueCount = Int(bytes.loadUnaligned(fromByteOffset: index + 4, as: UInt32.self))
                 let value = index + 8 + nameCount
-                body(String(decoding: bytes[index + 8..<value], as: UTF8.self), bytes[value..<value + valueCount])
+                body(UnsafeRawBufferPointer(rebasing: bytes[index + 8..<value]), bytes[value..<value + valueCount])
                 index = value + valueCount
             }
         }

@@ -48,6 +48,11 @@ struct OutgoingMessages {
         var target = target
         var missing = count
         byteCount -= count
+        if offset == -Self.prefixByteCount, missing >= Self.prefixByteCount {
+            target.storeBytes(of: 0, as: UInt8.self)
+            target.storeBytes(of: UInt32(truncatingIfNeeded: first.count).bigEndian, toByteOffset: 1, as: UInt32.self)
+            (offset, target, missing) = (0, target + Self.prefixByteCount, missing - Self.prefixByteCount)
+        }
         while offset < 0, missing > 0 {
             target.storeBytes(of: prefixByte(Self.prefixByteCount + offset, of: first.count), as: UInt8.self)
             offset += 1

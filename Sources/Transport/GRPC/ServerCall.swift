@@ -37,6 +37,9 @@ public class ServerCall: HTTP2Stream {
 
     public final var path: String { route.path }
 
+    /// The first text of this name in `metadata`, without decoding the other fields. It does not find `authorization`.
+    package final func header(_ name: StaticString) -> String? { captured.firstText(name) }
+
     package final var caller: Caller {
         let identity = withConnection { ($0.transport as? TLSConnection)?.identity } ?? nil
         return Caller(of: route, identity: identity ?? TLSIdentity(), captured: captured, remoteAddress: remoteAddress)
@@ -51,7 +54,7 @@ public class ServerCall: HTTP2Stream {
         startTime = connection.context.clock.now
         route.metrics.startedCount += 1
         if case .after(let timeout) = headers.pointee.timeout {
-            let (sum, overflow) = connection.context.clock.now.addingReportingOverflow(timeout)
+            let (sum, overflow) = startTime.addingReportingOverflow(timeout)
             deadline = overflow ? nil : sum
         } else {
             deadline = nil
@@ -153,14 +156,14 @@ public class ServerCall: HTTP2Stream {
     override final var isAnswered: Bool { answer == .ended }
 
     /// The status goes out after the messages that wait; nothing can be added.
-    final func conclude(_ status: GRPCStatus) {
+    final func conclude(_ status: GRPCStatus, prepared: PreparedFailure? = nil) {
         let action = answer.finish()
         guard action != .ignore else { return }
         self.status = status
         if record != nil { record.take()?.end(status.code) }
         route.metrics.ended(status.code, after: context.clock.now - startTime, isTimed: route.isUnary)
         switch action {
-        case .trailersOnly: submitTrailersOnly()
+        case .trailersOnly: submitTrailersOnly(prepared)
         case .trailers: end(with: .trailers)
         case .ignore: break
         }
@@ -170,10 +173,10 @@ public class ServerCall: HTTP2Stream {
         onCancel = nil
     }
 
-    private final func submitTrailersOnly() {
+    private final func submitTrailersOnly(_ prepared: PreparedFailure?) {
         guard let connection else { return }
-        GRPCHeaders.submitTrailersOnly(
-            status, responseMetadata, responseTrailers, to: connection, streamID, isPeerDone: isPeerDone)
+        let fields = prepared?.fields ?? GRPCHeaders.trailersOnly(status, responseMetadata, responseTrailers)
+        GRPCHeaders.submit(trailersOnly: fields, to: connection, streamID, isPeerDone: isPeerDone)
     }
 
     override final func submitTrailers() {

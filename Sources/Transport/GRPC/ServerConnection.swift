@@ -178,8 +178,9 @@ final class ServerConnection: HTTP2Connection {
     private func fail(_ streamID: Int32, _ isEnd: Bool, _ status: GRPCStatus) {
         if let route = headers.pointee.route { server.makeRecord?(caller(of: route))?.end(status.code) }
         unsentRefusalCount += 1
-        GRPCHeaders.submitTrailersOnly(
-            status, Metadata(), Metadata(), to: self, streamID, isPeerDone: isEnd)
+        GRPCHeaders.submit(
+            trailersOnly: GRPCHeaders.trailersOnly(status, Metadata(), Metadata()), to: self, streamID,
+            isPeerDone: isEnd)
     }
 
     private func refuse(_ streamID: Int32, _ isEnd: Bool, _ answer: PlainAnswer.Kind) {

@@ -35,6 +35,9 @@ public final class UnaryCall: ServerCall {
         conclude(status)
     }
 
+    /// Sends neither `responseMetadata` nor `responseTrailers`.
+    package func fail(prepared: PreparedFailure) { conclude(prepared.status, prepared: prepared) }
+
     // MARK: The request
 
     override func receive(_ chunk: UnsafeRawBufferPointer) {

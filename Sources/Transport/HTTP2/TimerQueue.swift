@@ -64,7 +64,7 @@ final class TimerQueue {
         let (index, last) = (places[slot], heap.removeLast())
         guard index < heap.count else { return }
         heap[index] = last
-        siftDown(siftUp(index))
+        if index > 0, last.time < heap[(index - 1) / 2].time { siftUp(index) } else { siftDown(index) }
     }
 
     /// The clock's timer is never moved later: a wake-up too early costs less than a timer call per request.

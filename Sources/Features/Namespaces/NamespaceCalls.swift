@@ -28,7 +28,9 @@ package struct NamespaceCalls: FeatureCalls {
         router.serve(calls.registerNamespace)
         router.serve(calls.updateNamespace)
         workflows.serve(Temporal.DeprecateNamespaceRequest.self) { _ in .updateNamespace(deprecates: true) }
-        router.serve(calls.deleteNamespace)
+        router.serve { [unowned router] (call, request: Temporal.DeleteNamespaceRequest) in
+            calls.deleteNamespace(call, request, isClusterAdmin: router.caller(of: call, has: .admin, in: nil))
+        }
         router.serve(QuotaCalls(workflows: workflows).setLimits)
         router.serve(QuotaCalls(workflows: workflows).getUsage)
         workflows.add(UsageWatch(workflows))
@@ -148,10 +150,17 @@ package struct NamespaceCalls: FeatureCalls {
         }
     }
 
-    func deleteNamespace(_ call: any ServiceCall, _ request: Temporal.DeleteNamespaceRequest) {
+    func deleteNamespace(_ call: any ServiceCall, _ request: Temporal.DeleteNamespaceRequest, isClusterAdmin: Bool) {
         guard accept(name: request.namespace, id: request.namespaceID, call) else { return }
         workflows.read(for: call) { _ in
             guard let record = find(name: request.namespace, id: request.namespaceID, for: call)?.record else { return }
+            // The admin of a namespace could register it again, without its limits.
+            guard record.limits.isEmpty || isClusterAdmin else {
+                return call.fail(
+                    .permissionDenied,
+                    "the namespace '\(record.name)' has quotas or limits: ask an admin of the whole cluster to delete it"
+                )
+            }
             LastCallbacks.deliver(of: record, workflows, for: call) {
                 workflows.execute(.deleteNamespace(id: record.id), in: record.name, for: call) { _ in
                     // Temporal renames a namespace while it deletes its runs.

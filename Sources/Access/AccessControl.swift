@@ -197,7 +197,8 @@ public final class AccessControl: @unchecked Sendable {
         let formerName = Bearer.of(authorization.finding)?.rights.caller
         let isKnown = formerName != nil || Bearer.of(authorization.earlierFinding)?.rights.caller != nil
         let token = Bearer.token(in: authorization.text)
-        var rights = token.map { self.rights(of: $0, from: isKnown ? .known : .host(host), at: now) } ?? Bearer.Rights()
+        let sender: SignatureBudget.Sender = isKnown ? .known(host: host) : .stranger(host: host)
+        var rights = token.map { self.rights(of: $0, from: sender, at: now) } ?? Bearer.Rights()
         if rights.refusal != nil {
             rights.caller = rights.caller ?? formerName
             rights.endMilliseconds = now + Self.refusedTokenMilliseconds
@@ -221,7 +222,7 @@ public final class AccessControl: @unchecked Sendable {
 
     /// Checks a token that the provider has just issued. `UNAVAILABLE` means that its key is being fetched.
     package func verify(token: String) -> Result<(caller: CallerName, expiryMilliseconds: Int64), GRPCStatus> {
-        let found = lock.withLock { rights(of: Array(token.utf8), from: .known, at: wallMilliseconds()) }
+        let found = lock.withLock { rights(of: Array(token.utf8), from: .provider, at: wallMilliseconds()) }
         guard let caller = found.caller, caller.kind == .jwt, found.refusal == nil else {
             return .failure(found.refusal ?? GRPCStatus(.unauthenticated, "the token is no JWT"))
         }

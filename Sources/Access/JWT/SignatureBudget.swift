@@ -2,39 +2,57 @@ import RaftoralTelemetry
 
 /// Bounds the time that the loop spends on wrong signatures. Right ones are free, because only the provider can make them.
 ///
-/// The addresses of senders are spread over a fixed number of token buckets, so one sender delays few others.
+/// The addresses of strangers are spread over a fixed number of token buckets, so one sender delays few others.
 struct SignatureBudget {
-    /// Wrong signatures of JWTs that a node checks for each of 16 groups of addresses.
+    /// Wrong signatures of JWTs that a node checks for each budget: 16 groups of addresses, each known address, and the provider.
     static let wrongSignaturesPerSecondMax: Int64 = 10
-    /// Wrong signatures of JWTs that a node checks at once for one group of addresses.
+    /// Wrong signatures of JWTs that a node checks at once for one budget.
     static let wrongSignatureBurstMax: Int64 = 32
+    /// Addresses that send wrong signatures after a genuine token, and have a budget of their own. Further ones share one.
+    static let knownHostCountMax = 16
     private static let groupCount = 16
     private static let cost = 1_000 / wrongSignaturesPerSecondMax
 
     enum Sender {
-        case host(String)
-        /// A connection that has shown a genuine token before, or the provider itself. Strangers cannot use up its bucket.
-        case known
+        case stranger(host: String)
+        /// A connection that has shown a genuine token before. Strangers cannot use up its bucket.
+        case known(host: String)
+        /// The token is the provider's answer to a sign-in.
+        case provider
     }
 
-    /// For each bucket, the milliseconds that it needs to be full again, and the time of that figure.
-    private var buckets = [(debt: Int64, time: Int64)](repeating: (0, 0), count: groupCount + 1)
+    private enum Bucket: Hashable { case group(Int), known(String), otherKnown, provider }
+
+    /// The milliseconds that each bucket needs to be full again. A full bucket has no entry.
+    private var debts: [Bucket: Int64] = [:]
+    private var refillMilliseconds: Int64 = 0
 
     mutating func allows(_ sender: Sender, at now: Int64) -> Bool {
-        charge(0, to: sender, at: now)
-        return buckets[index(of: sender)].debt <= (Self.wrongSignatureBurstMax - 1) * Self.cost
+        refill(at: now)
+        return debts[bucket(of: sender), default: 0] <= (Self.wrongSignatureBurstMax - 1) * Self.cost
     }
 
     mutating func charge(_ count: Int, to sender: Sender, at now: Int64) {
-        let index = index(of: sender)
-        // The time of day may go back.
-        let debt = max(0, buckets[index].debt - max(0, now - buckets[index].time))
-        buckets[index] = (debt + Int64(count) * Self.cost, now)
+        guard count > 0 else { return }
+        refill(at: now)
+        debts[bucket(of: sender), default: 0] += Int64(count) * Self.cost
     }
 
-    private func index(of sender: Sender) -> Int {
-        guard case .host(let host) = sender else { return Self.groupCount }
-        return host.utf8.reduce(0) { (31 * $0 + Int($1)) % Self.groupCount }
+    private mutating func refill(at now: Int64) {
+        let elapsed = now - refillMilliseconds
+        refillMilliseconds = now
+        // The time of day may go back.
+        if elapsed > 0 { debts = debts.compactMapValues { $0 > elapsed ? $0 - elapsed : nil } }
+    }
+
+    private func bucket(of sender: Sender) -> Bucket {
+        switch sender {
+        case .provider: return .provider
+        case .stranger(let host): return .group(host.utf8.reduce(0) { (31 * $0 + Int($1)) % Self.groupCount })
+        case .known(let host):
+            let knownCount = debts.keys.count { if case .known = $0 { true } else { false } }
+            return knownCount < Self.knownHostCountMax || debts[.known(host)] != nil ? .known(host) : .otherKnown
+        }
     }
 }
 

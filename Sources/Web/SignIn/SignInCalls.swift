@@ -103,7 +103,8 @@ package final class SignInCalls {
             switch token.isEmpty ? nil : access?.verify(token: token) {
             case nil: reasons.append("\(kind): there is none")
             case .failure(let status)?:
-                if status.code == .unavailable { return .failure(status) }
+                // The token has not been checked, and `UNAUTHENTICATED` would make the client drop its refresh token.
+                if status.code == .unavailable || status.code == .resourceExhausted { return .failure(status) }
                 reasons.append("\(kind): \(status.message)")
             case .success(let valid)?:
                 let seconds = valid.expiryMilliseconds / 1_000 - node.clock.wallMilliseconds / 1_000

@@ -7,15 +7,13 @@ import RaftoralTransport
 
 /// `raftoral.SignInService`. It needs no majority, and keeps nothing between calls. Confined to the loop.
 package final class SignInCalls {
-    /// Calls to the identity provider that a node has open for sign-ins. Anyone may cause them.
-    static let openSignInCountMax = 16
     /// The time that a sign-in waits for a key that the node is still fetching.
     static let signInKeyMillisecondsMax: UInt64 = 4_000
 
     private let node: NodeContext
     private let access: AccessControl?
     private let provider: (any HTTPClient)?
-    private var openCount = 0
+    private var slots = SignInSlots()
 
     package static func start(in cluster: Cluster, provider: (any HTTPClient)? = nil) {
         let calls = SignInCalls(cluster.node, provider)
@@ -139,12 +137,12 @@ package final class SignInCalls {
     private func send(_ request: OutsideRequest, for call: any ServiceCall, then body: @escaping (ProviderJSON) -> Void)
     {
         let origin = request.target.url.origin
-        guard openCount < Self.openSignInCountMax else {
-            return call.fail(.resourceExhausted, "\(openCount) sign-ins already wait for \(origin): try again")
+        let holder = SignInSlots.Holder(call.origin)
+        if let others = slots.take(for: holder) {
+            return call.fail(.resourceExhausted, "\(others) already wait for \(origin): try again")
         }
-        openCount += 1
         _ = provider?.post(request) { [self] result in
-            openCount -= 1
+            slots.release(holder)
             let reason: String
             switch result {
             case .failure(let failure): reason = failure.description

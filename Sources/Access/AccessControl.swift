@@ -165,8 +165,15 @@ public final class AccessControl: @unchecked Sendable {
         return CallerName(.certificate, name)
     }
 
+    /// It is false for everybody where nodes need no proof.
+    package func isProvenPeer(_ caller: Caller) -> Bool { lock.withLock { hasProofOfPeer(caller) } }
+
     private func isPeer(_ caller: Caller) -> Bool {
-        if !(acceptsJWTs || rules.needsProofOfPeers) || caller.identity.isPeer { return true }
+        !(acceptsJWTs || rules.needsProofOfPeers) || hasProofOfPeer(caller)
+    }
+
+    private func hasProofOfPeer(_ caller: Caller) -> Bool {
+        if caller.identity.isPeer { return true }
         guard let token = caller.metadata[Self.tokenHeader] else { return false }
         let digest = Digest.sha256(Array(token.utf8))
         return rules.clusterTokens.contains { Digest.isEqual($0, digest) }

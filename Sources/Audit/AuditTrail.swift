@@ -62,12 +62,12 @@ package final class AuditTrail: Auditor {
         file.append(line.finish(), kind)
     }
 
-    /// Nodes pass on a removal as a call of the same method.
+    /// Nodes pass on a removal as a call of the same method. Without proof that a node calls, the claim hides no line.
     private func isPassedOn(_ call: AuditedCall) -> Bool {
         guard call.caller.path == ClusterServicePath.remove, case .decoded(let request) = call.request,
             (request as? RemoveRequest)?.isForwarded == true
         else { return false }
-        return node.configuration.access?.refusal(of: call.caller, needing: .peer) == nil
+        return node.configuration.access?.isProvenPeer(call.caller) ?? false
     }
 
     private func fields(of call: AuditedCall, _ code: GRPCCode) -> AuditLine.Fields {

@@ -1,4 +1,3 @@
-import HeapModule
 import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralModel
@@ -37,8 +36,7 @@ public final class ExecutionMachine {
     package internal(set) var entryPrincipal: [UInt8] = []
     package let cache = RunCache()
     var remembered = RememberedRuns()
-    /// The deadlines of the runs in the cache. An element is skipped if its run has another deadline by now.
-    private var deadlines = Heap<Deadline>()
+    private var deadlines = DeadlineQueue()
     /// No run that is only in the store has an earlier one.
     package var firstUncachedDeadline: Deadline?
     public internal(set) var runningCount = 0
@@ -133,7 +131,7 @@ public final class ExecutionMachine {
         run.knownDeadline = next
         if let next { deadlines.insert(Deadline(milliseconds: next, run: run.id.index)) }
         guard deadlines.count > 2 * cache.count + 1_000 else { return }
-        deadlines = Heap(
+        deadlines = DeadlineQueue(
             cache.unorderedRuns.compactMap { run in
                 run.knownDeadline.map { Deadline(milliseconds: $0, run: run.id.index) }
             })
@@ -262,26 +260,19 @@ public final class ExecutionMachine {
 
     /// When the leader has to propose that a run advances.
     public var nextDeadlineMilliseconds: Int64? {
-        dropOldDeadlines()
-        guard let uncached = firstUncachedDeadline else { return deadlines.min?.milliseconds }
-        return min(uncached, deadlines.min ?? uncached).milliseconds
+        let cached = deadlines.first(namespace(awaiting:))
+        guard let uncached = firstUncachedDeadline else { return cached?.milliseconds }
+        return min(uncached, cached ?? uncached).milliseconds
     }
 
     /// Runs in memory with something that is due. They stay due until a command has advanced them.
     public func dueRuns(at milliseconds: Int64, limit: Int) -> [LogIndex] {
-        var due: [Deadline] = []
-        while due.count < limit {
-            dropOldDeadlines()
-            guard let next = deadlines.min, next.milliseconds <= milliseconds else { break }
-            // A run that has been evicted and fetched again has its deadline twice.
-            if deadlines.removeMin() != due.last { due.append(next) }
-        }
-        for deadline in due { deadlines.insert(deadline) }
-        return due.map(\.run)
+        deadlines.due(at: milliseconds, limit: limit, namespace(awaiting:)).map(\.run)
     }
 
-    private func dropOldDeadlines() {
-        while let next = deadlines.min, run(next.run)?.knownDeadline != next.milliseconds { deadlines.removeMin() }
+    private func namespace(awaiting deadline: Deadline) -> Namespace.Number? {
+        guard let run = run(deadline.run), run.knownDeadline == deadline.milliseconds else { return nil }
+        return run.state.namespace
     }
 
     /// The run that the entry of the log begins.

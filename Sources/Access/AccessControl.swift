@@ -102,13 +102,22 @@ public final class AccessControl: @unchecked Sendable {
         default: guard acceptsJWTs || rules.policy != nil else { return nil }
         }
         let bearer = bearer(of: caller)
-        if let bearer {
-            for permission in bearer.rights.permissions where permission.covers(role, caller.path, in: scope) {
-                return nil
-            }
-            for rule in bearer.rights.rules where rule.covers(role, caller.path, in: scope) { return nil }
-        }
+        if bearer?.covers(role, caller.path, in: scope) == true { return nil }
         return refusal(of: caller, beyond: bearer?.rights, needing: role, in: scope)
+    }
+
+    /// A shortcut for the calls of a connection whose token has been examined. If it returns false, `refusal` decides.
+    /// - Parameter namespace: nil while the request has not been read.
+    package func allows(_ token: Authorization, _ path: String, _ need: RoutePolicy.Need, in namespace: String?) -> Bool
+    {
+        // No token makes a node, not even that of an admin.
+        if case .peer = need.role { return false }
+        lock.lock()
+        defer { lock.unlock() }
+        guard let bearer = Bearer.of(token.finding), bearer.holds(in: edition, at: wallMilliseconds()) else {
+            return false
+        }
+        return bearer.allows(path, need, in: namespace)
     }
 
     /// Decides about a caller whose token, if it has one, does not allow the call.
@@ -191,11 +200,7 @@ public final class AccessControl: @unchecked Sendable {
     private func bearer(of caller: Caller) -> Bearer? {
         guard let authorization = caller.authorization else { return nil }
         let now = wallMilliseconds()
-        if let known = Bearer.of(authorization.finding), known.edition === edition, known.startMilliseconds <= now,
-            now < known.rights.endMilliseconds
-        {
-            return known
-        }
+        if let known = Bearer.of(authorization.finding), known.holds(in: edition, at: now) { return known }
         return examine(authorization, from: caller.remoteAddress.host, at: now)
     }
 

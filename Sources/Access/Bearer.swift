@@ -33,15 +33,50 @@ final class Bearer {
         var endMilliseconds = Int64.max
     }
 
+    private static let rememberedNameLength = 255
+
     let rights: Rights
-    let edition: Edition
+    private let edition: Edition
     /// The time of day may go back, which also ends the rights.
-    let startMilliseconds: Int64
+    private let startMilliseconds: Int64
+    /// The namespace of the last allowed call, and a bit for each path that was allowed there.
+    private var namespace = ""
+    private var allowedPaths = InlineArray<8, UInt64>(repeating: 0)
 
     init(_ rights: Rights, _ edition: Edition, at now: Int64) {
         self.rights = rights
         self.edition = edition
         startMilliseconds = now
+    }
+
+    func holds(in edition: Edition, at now: Int64) -> Bool {
+        self.edition === edition && startMilliseconds <= now && now < rights.endMilliseconds
+    }
+
+    @inline(never)
+    func covers(_ role: Method.Role, _ path: String, in scope: AccessControl.Scope) -> Bool {
+        for permission in rights.permissions where permission.covers(role, path, in: scope) { return true }
+        for rule in rights.rules where rule.covers(role, path, in: scope) { return true }
+        return false
+    }
+
+    /// Remembers what it allows. That cannot become wrong, because other rights make another `Bearer`.
+    /// - Parameter namespace: nil while the request has not been read.
+    @inline(__always)
+    func allows(_ path: String, _ need: RoutePolicy.Need, in namespace: String?) -> Bool {
+        guard need.isOfNamespace else { return covers(need.role, path, in: .cluster) }
+        let (word, bit) = (need.pathNumber >> 6, UInt64(1) &<< need.pathNumber)
+        let hasBit = word < allowedPaths.count
+        let wasAllowed = hasBit && allowedPaths[word] & bit != 0
+        guard let namespace else { return wasAllowed || covers(need.role, path, in: .any) }
+        let isSame = namespace.isExactly(self.namespace)
+        if wasAllowed, isSame { return true }
+        guard covers(need.role, path, in: .namespace(namespace)) else { return false }
+        // The name has not been checked yet, and a connection must not keep a long one.
+        guard hasBit, namespace.utf8.count <= Self.rememberedNameLength else { return true }
+        if !isSame { (self.namespace, allowedPaths) = (namespace, .init(repeating: 0)) }
+        allowedPaths[word] |= bit
+        return true
     }
 
     /// Only this module sets findings.

@@ -1,6 +1,7 @@
 import RaftoralAccess
 import RaftoralBase
 import RaftoralProtobuf
+import RaftoralTransport
 
 /// Encodes callers as `temporal.api.common.v1.Principal`, and remembers the last ones, so that most calls allocate nothing.
 package final class Principals {
@@ -19,7 +20,14 @@ package final class Principals {
         }
     }
 
-    func encoded(_ caller: CallerName) -> [UInt8] {
+    func identify(_ caller: Caller, _ access: AccessControl) -> [UInt8] {
+        guard let name = access.principal(of: caller) else { return [] }
+        let bytes = encoded(name)
+        if name.kind != .certificate { caller.authorization?.principal = bytes }
+        return bytes
+    }
+
+    private func encoded(_ caller: CallerName) -> [UInt8] {
         for known in remembered where known.kind == caller.kind && known.name.isExactly(caller.name) {
             return known.bytes
         }

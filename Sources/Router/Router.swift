@@ -138,7 +138,7 @@ package final class Router {
         let isSheddable = route.kind == .start && route.method.node == .any && route.method.path.hasPrefix("/temporal.")
         server.unary(route.method.path) { [self] call, bytes in
             if isSheddable, shed(call, bytes, needing: route.method.role) { return }
-            if causesEvents, let identify { call.principal = identify(call.caller) }
+            if causesEvents, let identify { call.principal = call.authorization?.principal ?? identify(call.caller) }
             receive(call, bytes, route, check)
         }
         encodedRoutes[route.method.path] = { $0.receive($1, $2, route, check) }
@@ -227,9 +227,7 @@ package final class Router {
     package func open(access: AccessControl?) {
         self.access = access
         if let access {
-            identify = { [principals = Principals()] in access.principal(of: $0).map(principals.encoded) ?? [] }
-        }
-        if let access {
+            identify = { [principals = Principals()] in principals.identify($0, access) }
             // The request has not been read yet, so a role for any namespace will do for now.
             server.authorizePatiently { [onRefusal] caller in
                 let role = caller.need.role
@@ -237,6 +235,7 @@ package final class Router {
                 if let refusal, refusal.code != .unavailable { onRefusal(caller, role, refusal) }
                 return refusal
             }
+            server.isAllowedByToken = { access.allows($0, $1, $2, in: nil) }
         }
         server.setPolicies { path in
             var policy = RoutePolicy()
@@ -261,7 +260,7 @@ package final class Router {
     /// Checks the caller's role for the namespace that its request names.
     private func refusal(of call: any ServiceCall, _ method: Method, in namespace: String) -> GRPCStatus? {
         guard let access, method.isForNamedNamespace, access.hasNamespaceRoles,
-            let caller = call.origin
+            !call.isAllowedByToken(in: namespace, access), let caller = call.origin
         else { return nil }
         let scope: AccessControl.Scope =
             !namespace.isEmpty

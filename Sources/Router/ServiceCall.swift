@@ -1,3 +1,4 @@
+import RaftoralAccess
 import RaftoralBase
 import RaftoralProtobuf
 import RaftoralTransport
@@ -29,6 +30,8 @@ package protocol ServiceCall: AnyObject {
     var audited: AuditedCall? { get }
     /// Why its connection has no room for another long wait; nil when it has.
     var obstacleToWaiting: GRPCStatus? { get }
+    /// A shortcut for the check of the role. If it returns false, `origin` decides.
+    func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool
     func respond(_ bytes: [UInt8])
     func fail(_ status: GRPCStatus)
     /// Without `details`, a caller of Temporal's API gets those that are usual for the status.
@@ -46,6 +49,7 @@ extension ServiceCall {
     package var obstacleToWaiting: GRPCStatus? { nil }
     package var supportedFeatures: String { "" }
     package var clientName: String { "" }
+    package func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool { false }
     package func supports(_ feature: Substring) -> Bool { supportedFeatures.split(separator: ",").contains(feature) }
     package func fail(_ status: GRPCStatus, details: StatusDetails?) { fail(status) }
 }
@@ -55,6 +59,11 @@ extension UnaryCall: ServiceCall {
     package var trace: TraceContext? { header("traceparent") == nil ? nil : TraceContext(metadata) }
     package var supportedFeatures: String { header("supported-features") ?? "" }
     package var clientName: String { header("client-name") ?? "" }
+
+    package func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool {
+        guard let authorization, !namespace.isEmpty else { return false }
+        return access.allows(authorization, path, need, in: namespace)
+    }
 }
 
 extension TraceContext {

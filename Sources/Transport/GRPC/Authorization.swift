@@ -6,7 +6,9 @@ package final class Authorization {
     /// Printable ASCII.
     package let text: String
     /// What access control has found out about the value.
-    package var finding: AnyObject?
+    package var finding: AnyObject? { didSet { principal = nil } }
+    /// The owner of the token as histories record it, once the router has encoded it.
+    package var principal: [UInt8]?
     /// The finding about the value that the connection sent before this one.
     package private(set) var earlierFinding: AnyObject?
 

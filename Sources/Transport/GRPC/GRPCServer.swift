@@ -18,7 +18,9 @@ public final class GRPCServer {
     private lazy var stallTimer = TimerAction { [weak self] in self?.cutStalled() }
 
     /// Asked before the handler of each call; a status refuses it. Nil: every call continues.
-    public var authorize: ((Caller) -> GRPCStatus?)?
+    public var authorize: ((Caller) -> GRPCStatus?)? { didSet { isAllowedByToken = nil } }
+    /// A shortcut that needs no `Caller`: if it returns true, `authorize` is not asked. Set it after `authorize`.
+    package var isAllowedByToken: ((Authorization, _ path: String, RoutePolicy.Need) -> Bool)?
     private(set) var undecided: UndecidedCalls?
 
     /// Makes the record of a call over gRPC (`RoutePolicy.isRecorded`).
@@ -72,7 +74,10 @@ public final class GRPCServer {
 
     /// Gives each path that is served so far its policy.
     package func setPolicies(_ policy: (_ path: String) -> RoutePolicy) {
-        for route in routes.all { route.policy = policy(route.path) }
+        for (number, route) in routes.all.enumerated() {
+            route.policy = policy(route.path)
+            route.policy.need.pathNumber = number
+        }
     }
 
     /// Sends a PING now, instead of after the keepalive interval, and closes the connections that do not answer soon

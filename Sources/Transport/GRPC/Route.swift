@@ -8,6 +8,8 @@ package struct RoutePolicy {
         package var role = Method.Role.admin
         /// A role for any namespace will do until the request is read.
         package var isOfNamespace = false
+        /// It tells the paths of one server apart, and counts from 0.
+        package internal(set) var pathNumber = Int.max
     }
 
     package var need = Need()

@@ -36,6 +36,8 @@ public class ServerCall: HTTP2Stream {
     package final var principal: [UInt8] = []
 
     public final var path: String { route.path }
+    package final var need: RoutePolicy.Need { route.policy.need }
+    package final var authorization: Authorization? { captured.authorization }
 
     /// The first text of this name in `metadata`, without decoding the other fields. It does not find `authorization`.
     package final func header(_ name: StaticString) -> String? { captured.firstText(name) }

@@ -112,7 +112,7 @@ final class ServerConnection: HTTP2Connection {
             let reason = "this port is for clients, and \(route.path) is for nodes: call the node's --address"
             return refuse(streamID, isEnd, GRPCStatus(.unimplemented, reason))
         }
-        let refusal = server.authorize?(caller(of: route))
+        let refusal = isAllowedByToken(route) ? nil : server.authorize?(caller(of: route))
         let undecided = refusal?.code == .unavailable && route.isUnary ? server.undecided : nil
         if let refusal, undecided == nil {
             route.metrics.startedCount += 1
@@ -132,6 +132,11 @@ final class ServerConnection: HTTP2Connection {
 
     /// Of the call whose headers have just come, without its request.
     private var newCallByteCount: Int { WireLimits.callOverheadByteCount + headers.pointee.metadata.byteCount }
+
+    private func isAllowedByToken(_ route: Route) -> Bool {
+        guard let authorization = headers.pointee.metadata.authorization else { return false }
+        return server.isAllowedByToken?(authorization, route.path, route.policy.need) ?? false
+    }
 
     private func caller(of route: Route) -> Caller {
         Caller(

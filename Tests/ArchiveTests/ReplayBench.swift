@@ -36,12 +36,14 @@ final class ListMachine: ReplayedMachine {
 /// A store in memory, and the writer of its chains. Entry N has the time of N seconds.
 final class ReplayBench: ObjectStore {
     let location = "memory"
-    let environment: Environment
+    var environment: Environment
     let machines = StateMachines(schema: StateSchema(version: 1, tables: [])) { _ in ListMachine() }
     var limits = Limits()
     var objects: [String: [UInt8]] = [:]
     /// Runs before each read, and may fail it.
     var willGet: (String) -> ObjectStoreError? = { _ in nil }
+    /// Runs before each list, and may replace its answer.
+    var willList: (_ prefix: String, _ countMax: Int) -> [String]? = { _, _ in nil }
     var clusterID = "old"
     var end = ObjectHeader(.entries)
 
@@ -139,6 +141,7 @@ final class ReplayBench: ObjectStore {
     }
 
     func list(_ prefix: String, after: String, countMax: Int, completion: @escaping Completion<[String]>) {
+        if let names = willList(prefix, countMax) { return completion(.success(names)) }
         completion(
             .success(Array(objects.keys.filter { $0 > after && $0.hasPrefix(prefix) }.sorted().prefix(countMax))))
     }

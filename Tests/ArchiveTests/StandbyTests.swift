@@ -6,7 +6,7 @@ import XCTest
 @testable import RaftoralArchive
 
 extension ReplayBench {
-    fileprivate func standby() throws -> Standby {
+    func standby() throws -> Standby {
         try Standby(
             directory: "/standby", address: HostPort(host: "127.0.0.1", port: 1), clusterID: nil, store: self,
             keys: .plain, machines: machines, environment: environment, limits: limits)

@@ -8,6 +8,7 @@ import json
 import os
 import random
 import shutil
+import socket
 import time
 
 import grpc
@@ -214,6 +215,34 @@ def test_a_voter_that_returns_empty_as_a_non_voter_leaves_no_dead_voter(processe
     put(site.nodes[0], "paid")
     back = site.start(2, "--non-voter")
     assert site.settle(non_voters=1) == cluster and has(back, "paid")
+
+
+def test_an_empty_node_remembers_16_callers_for_a_while(processes):
+    site = Site(processes)
+    site.flags = ["--bootstrap-expect", 2, "--peers", f"127.0.0.1:{site.ports[0]}"]
+    node = site.start(0)
+    says(node, "leads to 1")
+    call = node.channel.stream_stream("/raftoral.RaftService/StreamMessages")
+    with contextlib.ExitStack() as stack:
+        # These ports are bound, but refuse connections.
+        ports = [stack.enter_context(socket.socket()) for _ in range(17)]
+        for port in ports:
+            port.bind(("127.0.0.1", 0))
+        callers = [f"127.0.0.1:{port.getsockname()[1]}" for port in ports]
+
+        def reason():
+            return node.err.text.rpartition("waiting for a cluster")[2]
+
+        def asked_count():
+            for address in callers:
+                greeting = [("raftoral-cluster", "c"), ("raftoral-node", "1"), ("raftoral-address", address)]
+                assert call(iter([]), metadata=greeting, timeout=PATIENCE).code() == grpc.StatusCode.UNAVAILABLE
+            time.sleep(0.5)
+            text = reason()
+            return sum(f"{address} (" in text for address in callers)
+
+        assert wait_for("it asks the callers", lambda: (count := asked_count()) >= 16 and count) == 16
+        wait_for("it forgets them", lambda: "leads to 1" in reason())
 
 
 def test_empty_nodes_found_no_cluster_over_an_archive(processes, tmp_path):

@@ -3,7 +3,9 @@
 import json
 import os
 import pty
+import re
 import subprocess
+import time
 import urllib.request
 
 import grpc
@@ -91,6 +93,32 @@ def test_every_kind_of_start_obeys_the_quota_and_a_schedule_waits(p):
     p.terminate()
     p.until(lambda found: found.info.action_count == 1, "DescribeSchedule", schedule_id="s")
     assert p.usage().running_count == 1
+
+
+def test_waiting_schedules_cost_no_entries_and_start_when_there_is_room(processes):
+    node = processes.node("--bootstrap", "--in-memory").wait_until_running()
+    p, names = Tenant(processes, node, "shop"), [f"s{number}" for number in range(20)]
+    p.command("create", "--max-running", 1)
+    p.start()
+    for name in names:
+        schedule = {"spec": {}, "action": {"start_workflow": p.start_request(workflow_id=name)}}
+        p.call("CreateSchedule", schedule_id=name, schedule=schedule, initial_patch={"trigger_immediately": {}})
+    before = node.status().groups[1].applied_index
+    time.sleep(3)
+    assert node.status().groups[1].applied_index - before < 2 * len(names)
+    p.command("update", "--max-running", 11)
+    wait_for("the starts", lambda: p.usage().running_count == 11)
+
+
+def test_the_metrics_have_500_namespaces_and_prefer_those_with_a_quota(processes):
+    admin = f"127.0.0.1:{free_port()}"
+    node = processes.node("--bootstrap", "--in-memory", "--admin-address", admin).wait_until_running()
+    for number in range(500):
+        Tenant(processes, node, f"n{number}").call("RegisterNamespace", workflow_execution_retention_period={"seconds": 86400})
+    Tenant(processes, node, "shop").command("create", "--max-running", 1)
+    metrics = urllib.request.urlopen(f"http://{admin}/metrics", timeout=PATIENCE).read().decode()
+    names = re.findall(r'raftoral_namespace_usage\{namespace="(\w+)",resource="running"', metrics)
+    assert len(names) == 500 and "shop" in names
 
 
 def test_a_full_namespace_starts_again_after_a_deletion(p, processes, cluster):

@@ -1,9 +1,9 @@
 import RaftoralBase
 import RaftoralTelemetry
-import RaftoralTransport
 import XCTest
 
 @testable import RaftoralAccess
+@testable import RaftoralTransport
 
 /// What depends on time and order. Tests/Python/test_jwt.py has tokens with real signatures.
 final class TokenTimeTests: XCTestCase {
@@ -21,11 +21,15 @@ final class TokenTimeTests: XCTestCase {
             .map { String(decoding: Base64.encode(Array($0.utf8)), as: UTF8.self) }.joined(separator: ".")
     }
 
-    private func keys() throws -> KeySet {
-        let keys = (0..<20).map {
+    private func keys(count: Int = 20) throws -> KeySet {
+        let keys = (0..<count).map {
             #"{"kty":"RSA","kid":"\#($0)","e":"AQAB","n":"\#(String(repeating: "x", count: 344))"}"#
         }
         return try KeySet(json: Array(#"{"keys":[\#(keys.joined(separator: ","))]}"#.utf8))
+    }
+
+    private func hexDigest(_ token: String) -> String {
+        Digest.sha256(Array(token.utf8)).map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined()
     }
 
     private func control(_ policy: String = "") throws -> AccessControl {
@@ -35,8 +39,9 @@ final class TokenTimeTests: XCTestCase {
     }
 
     func test_aFixedTokenExpiresOnAnOpenConnectionAndKeepsItsName() throws {
-        let hex = Digest.sha256(Array("a.b.c".utf8)).map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }
-        let (access, ada) = (try control("token ada sha256:\(hex.joined()) reader expires=1970-01-02"), caller("a.b.c"))
+        let (access, ada) = (
+            try control("token ada sha256:\(hexDigest("a.b.c")) reader expires=1970-01-02"), caller("a.b.c")
+        )
         for (time, code) in [(86_399_999, nil), (86_400_000, GRPCCode.unauthenticated), (5, nil)] {
             now = Int64(time)
             XCTAssertEqual(access.refusal(of: ada, needing: .reader)?.code, code)
@@ -74,6 +79,48 @@ final class TokenTimeTests: XCTestCase {
         XCTAssertEqual(checkedCount("127.0.0.1"), 0)
         now += 1_000
         XCTAssertEqual(checkedCount("127.0.0.1"), 10)
+    }
+
+    func test_eachKnownHostAndTheProviderHaveABudgetOfTheirOwn() {
+        var budget = SignatureBudget()
+        func drain(_ sender: SignatureBudget.Sender) -> Bool {
+            guard budget.allows(sender, at: now) else { return false }
+            budget.charge(Int(SignatureBudget.wrongSignatureBurstMax), to: sender, at: now)
+            return !budget.allows(sender, at: now)
+        }
+        for network in 0..<2 {
+            // The hosts beyond the limit share one bucket, until those of the others are full again.
+            XCTAssertEqual(
+                (1...40).count { drain(.known(host: "127.0.\(network).\($0)")) }, SignatureBudget.knownHostCountMax + 1)
+            XCTAssertTrue(drain(.provider))
+            XCTAssertTrue(drain(.stranger(host: "127.0.0.1")))
+            now += 3_200
+        }
+    }
+
+    func test_whatAConnectionRemembersEndsWithItsTokenAndWithOtherRulesOrKeys() throws {
+        let policy = "token ada sha256:\(hexDigest("t")) reader:shop expires=1970-01-02"
+        let changes: [(AccessControl) throws -> Void] = [
+            { _ in self.now = 86_400_000 }, { _ in self.now -= 1 }, { $0.update(.init()) },
+            { $0.completeKeySearch(with: try self.keys(count: 1)) },
+        ]
+        // The second path is beyond those that are remembered.
+        for pathNumber in [70, 512] {
+            let need = RoutePolicy.Need(role: .reader, isOfNamespace: true, pathNumber: pathNumber)
+            for change in changes {
+                now = 1_000
+                let (access, ada) = (try control(policy), caller("t"))
+                let token = try XCTUnwrap(ada.authorization)
+                let allowed = { ["shop", "shop", nil, "bank"].map { access.allows(token, ada.path, need, in: $0) } }
+                XCTAssertNil(access.refusal(of: ada, needing: .reader, in: .any))
+                XCTAssertEqual(allowed(), [true, true, true, false])
+                token.principal = [1]
+                try change(access)
+                XCTAssertEqual(allowed(), [false, false, false, false])
+                _ = access.refusal(of: ada, needing: .reader, in: .any)
+                XCTAssertNil(token.principal)
+            }
+        }
     }
 
     func test_mistakesInExpiriesGroupsAndBackupsAreNamed() {

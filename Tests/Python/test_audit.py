@@ -4,6 +4,7 @@ import collections
 import concurrent.futures
 import json
 import re
+import time
 import tomllib
 
 import pytest
@@ -11,7 +12,7 @@ import raftoral_pb2 as pb
 import raftoral_pb2_grpc as rpc
 from audited import Trail, await_level, caller, flags, parse, player
 from http_client import NAMESPACE, PUT, Raw, head, send
-from jwt_issuer import Issuer, Key
+from jwt_issuer import Issuer, Key, code, key_set
 from nexus_player import NexusPlayer
 from nodes import PATIENCE, Processes, failure, json_payload, leader_and_followers, wait_for
 from public_api import REPOSITORY, new
@@ -174,6 +175,13 @@ def test_a_client_cannot_pass_its_removal_off_as_forwarded(follower, trail):
     assert [line["target"] for line in trail.take()] == [{"nodeId": "9"}]
 
 
+def test_a_forwarded_removal_leaves_a_line_where_nodes_need_no_proof(processes, tmp_path):
+    node = processes.node("--bootstrap", "--in-memory", "--audit-log", "audit").wait_until_running()
+    trail = Trail(tmp_path / "audit", node)
+    failure(lambda: node.cluster.Remove(pb.RemoveRequest(node_id=9, forwarded=True), timeout=PATIENCE))
+    assert [line["target"] for line in trail.take()] == [{"nodeId": "9"}]
+
+
 def test_the_paths_of_nexus_leave_a_line(follower, trail):
     p = player(follower, "root", "nexus", NexusPlayer)
     path = f"{p.create_endpoint().url_prefix}/Shop/order"
@@ -254,6 +262,36 @@ def test_a_jwt_is_named_by_its_subject_unless_it_is_forged(processes, tmp_path):
     wait_for("the lines", lambda: "UNAUTHENTICATED" in (tmp_path / "audit").read_text())
     names = [[line.get(key) for key in ("callerType", "caller", "callerDisplayName")] for line in parse((tmp_path / "audit").read_text())]
     assert names[-2:] == [["jwt", claims["sub"], "ada@localhost"], ["none", None, None]]
+
+
+def test_a_jwt_keeps_its_name_and_role_through_a_follower(processes, tmp_path):
+    key = Key()
+    (tmp_path / "keys").write_text(key_set(key))
+    leader, (follower,) = leader_and_followers(processes.cluster(2, "--jwks-file", "keys", "--audit-log", "audit", *flags(tmp_path)))
+    await_level(caller(follower, "root"))
+    trail = Trail(tmp_path / "audit", follower, leader)
+    levels = {"bo": "default:write", "cy": "default:worker", "eve": "shop:admin"}
+    tokens = {name: key.sign({"sub": name, "exp": time.time() + 3600, "permissions": [level]}) for name, level in levels.items()}
+    bo, cy = (Player(Tenant(follower, tokens[name]).channel, "relayed") for name in ("bo", "cy"))
+    bo.start()
+    assert code(follower, tokens["eve"], "PollWorkflowTaskQueue", namespace="default") == "PERMISSION_DENIED"
+    cy.complete(cy.task())
+    bo.terminate()
+    # Only the leader answers this method.
+    method = "SetWorkerDeploymentCurrentVersion"
+    for name in "cy", "bo":
+        code(follower, tokens[name], method, namespace="default", deployment_name="none", build_id="1", identity="i")
+    found = trail.take()
+    assert [(line["caller"], line["method"].rpartition("/")[2], line["outcome"]) for line in found] == [
+        ("bo", "StartWorkflowExecution", "OK"),
+        ("eve", "PollWorkflowTaskQueue", "PERMISSION_DENIED"),
+        ("bo", "TerminateWorkflowExecution", "OK"),
+        ("cy", method, "PERMISSION_DENIED"),
+        ("bo", method, "NOT_FOUND"),
+    ]
+    assert {(line["callerType"], line["node"]) for line in found} == {("jwt", follower.status().node_id)}
+    events = Player(Tenant(leader, tokens["bo"]).channel, "relayed").history().history.events
+    assert [(event.principal.type, event.principal.name) for event in events] == [("jwt", name) for name in ("bo", "bo", "cy", "cy", "bo")]
 
 
 def test_nobody_acts_in_the_name_of_an_expired_token(processes, tmp_path):

@@ -5,9 +5,11 @@ import json
 import time
 
 import pytest
-from http_client import NAMESPACE, metric, send
+from audited import await_level
+from http_client import NAMESPACE, call, metric, send
 from jwt_issuer import Issuer, Key, code, encoded, outcome
 from nodes import Processes, wait_for
+from tenant_sweep import Tenant
 
 VALID = 'raftoral_jwt_signatures_total{result="valid"}'
 
@@ -150,6 +152,27 @@ def test_the_permissions_of_temporal(node, issuer):
     assert code(node, tenant, "DeleteNamespace", namespace_id="some-id") == "PERMISSION_DENIED"
     assert code(node, tenant, "DeleteNamespace", namespace="default", namespace_id="some-id") == "INVALID_ARGUMENT"
     assert outcome(node, tenant, namespace="shop")[1].endswith("or the permission shop:read")
+
+
+def test_an_allowed_call_allows_no_other_method_or_namespace_on_its_connection(node, issuer):
+    token = issuer.token(permissions=["here:write", "there:read"])
+    allowed = {("here", "ListSchedules"), ("here", "SignalWorkflowExecution"), ("there", "ListSchedules")}
+    for namespace in "here", "here", "elsewhere", "", "there", "there", "here":
+        for method in "ListSchedules", "SignalWorkflowExecution", "UpdateNamespace":
+            assert (code(node, token, method, namespace=namespace) != "PERMISSION_DENIED") == ((namespace, method) in allowed)
+        assert code(node, token, "ListNamespaces") == "PERMISSION_DENIED"
+
+
+def test_only_the_admin_of_the_cluster_deletes_a_namespace_with_limits(node, issuer):
+    tenant, root = issuer.token(permissions=["rented:admin"]), issuer.token(permissions=["temporal-system:admin"])
+    await_level(Tenant(node, root))
+    for limits in {}, {"running": 5}, {"signals": 5000}:
+        assert code(node, tenant, "RegisterNamespace", namespace="rented", workflow_execution_retention_period={"seconds": 86400}) == "OK"
+        if limits:
+            call(node, "POST", "/api/rpc/raftoral.WorkflowService/SetNamespaceLimits", {"namespace": "rented", "limits": limits}, Authorization=f"Bearer {root}")
+            status, message = outcome(node, tenant, "DeleteNamespace", namespace="rented")
+            assert status == "PERMISSION_DENIED" and "has quotas or limits" in message
+        assert code(node, root if limits else tenant, "DeleteNamespace", namespace="rented") == "OK"
 
 
 def test_groups_subjects_backups_and_expiring_tokens_in_the_access_file(processes, issuer, tmp_path):

@@ -1,5 +1,7 @@
 """`raftoral login` and `logout`, and the calls of the node behind them."""
 
+import contextlib
+import http.client
 import json
 import re
 import subprocess
@@ -9,8 +11,9 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from http_client import send
+from jwt_issuer import Issuer, Key
 from nodes import PATIENCE, Output, free_port, wait_for
-from sign_in_servers import MockProvider, StrictProvider, before_release, sign_in_call, start_node
+from sign_in_servers import AUDIENCE, MockProvider, StrictProvider, before_release, sign_in_call, start_node
 
 
 @pytest.fixture(autouse=True)
@@ -151,3 +154,45 @@ def test_calls_to_a_slow_provider_are_bounded(provider, node):
         wait_for("a refusal", lambda: any(call.done() for call in calls))
         provider.is_open.set()
     assert [call.result() for call in calls].count(429) == 1 and renew() == 401
+
+
+def test_no_address_or_client_of_a_proxy_holds_all_calls_to_the_provider(provider, node):
+    def renew(host, client=None):
+        with contextlib.closing(http.client.HTTPConnection(node.address, timeout=PATIENCE, source_address=(f"127.0.0.{host}", 0))) as link:
+            headers = {"X-Forwarded-For": client} if client else {}
+            link.request("POST", "/api/rpc/raftoral.SignInService/FinishSignIn", '{"refreshToken": "unknown"}', headers)
+            return link.getresponse().read().decode()
+
+    def hold(count, *sender):
+        calls.extend(pool.submit(renew, *sender) for _ in range(count))
+        wait_for("the provider has the calls", lambda: len(provider.grants) == len(calls))
+
+    calls = []
+    provider.is_open.clear()
+    with ThreadPoolExecutor(64) as pool:
+        hold(8, 1, "127.0.1.1")
+        assert "8 sign-ins of this client" in renew(1, "127.0.1.9, 127.0.1.1")
+        hold(8, 1, "127.0.1.2")
+        assert "16 sign-ins from this address" in renew(1, "127.0.1.3")
+        for host in 2, 3, 4:
+            hold(16, host)
+        assert "64 sign-ins already" in renew(5)
+        provider.is_open.set()
+    assert "invalid_grant" in renew(1, "127.0.1.1")
+
+
+def test_a_token_that_cannot_be_checked_now_does_not_end_the_session(processes, provider):
+    # The node tries each key of this id, so a few answers use up the provider's budget.
+    keys = [Key() for _ in range(8)]
+    for key in keys:
+        key.public["kid"] = "shared"
+    with Issuer(*keys) as issuer:
+        issuer.document["token_endpoint"] = f"{provider.url}/oauth2/token"
+        node = start_node(processes, issuer, "--bootstrap", "--oidc-client-id", AUDIENCE)
+        provider.answer = dict.fromkeys(["access_token", "id_token"], Key().sign(issuer.claims(), kid="shared"))
+
+        def postponed():
+            answer = sign_in_call(node, "FinishSignIn", refreshToken="any")
+            return "too many JWTs" in answer.json["message"] and answer.status
+
+        assert wait_for("the end of the budget", postponed) == 429

@@ -276,11 +276,11 @@ public final class ExecutionMachine {
     }
 
     /// The run that the entry of the log begins.
-    func insert(_ state: ExecutionState, _ change: borrowing Change) -> Execution {
+    func insert(_ state: consuming ExecutionState, _ change: borrowing Change) -> Execution {
         let run = Execution(id: RunID(group: group, index: change.index), state: state)
         let timeout = run.request.workflowRunTimeout.milliseconds
         run.state.expiresMilliseconds = shorter(
-            state.chainExpiresMilliseconds, timeout == 0 ? 0 : state.firstTaskMilliseconds + timeout)
+            run.state.chainExpiresMilliseconds, timeout == 0 ? 0 : run.state.firstTaskMilliseconds + timeout)
         run.state.limitsBox = scope.runLimits.map { .limits($0) }
         if run.isSwiftWorkflow, rules.makesUniqueKeys { run.state.function?.hasUniqueKeys = true }
         insert(run)

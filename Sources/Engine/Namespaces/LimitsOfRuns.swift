@@ -29,10 +29,13 @@ extension ExecutionState {
 }
 
 extension Execution {
+    /// The same as `state.limits`, for which the compiler copies the whole state.
+    var keptLimits: RunLimits { if case .limits(let limits)? = state.limitsBox { limits } else { .standard } }
+
     /// A higher limit of the namespace applies at once. A lower one applies only to later runs, so it ends no running one.
     package var limits: RunLimits {
         guard state.limitsBox != nil || namespace?.runLimits != nil else { return .standard }
-        return state.limits.raised(to: namespace?.runLimits ?? .standard)
+        return keptLimits.raised(to: namespace?.runLimits ?? .standard)
     }
 
     /// Records the limits that the coming change may use, because the namespace may lower them again.

@@ -48,14 +48,14 @@ public final class Execution {
     var swiftMemory = SwiftPart.Memory()
     package lazy var workflowHash = StableHash.workflow(state.request.workflowID, in: namespaceName)
 
-    init(id: RunID, state: ExecutionState) {
+    init(id: RunID, state: consuming ExecutionState) {
         self.id = id
-        self.state = state
         isSwiftWorkflow = state.function != nil
         kind = state.kind
+        self.state = state
         reduceParts((), Parts.Load())
-        requestByteCount = state.request.byteCount
-        for event in state.bufferedEvents { bufferedByteCount += event.attributes?.payloadByteCount ?? 0 }
+        requestByteCount = request.byteCount
+        for event in self.state.bufferedEvents { bufferedByteCount += event.attributes?.payloadByteCount ?? 0 }
     }
 
     /// The state as the store keeps it.
@@ -281,7 +281,7 @@ public final class Execution {
     static let bufferedByteCountMax = 2 << 20
 
     func endIfTooLong(_ change: inout Change) {
-        let limits = state.limits
+        let limits = keptLimits
         // Functions have limits for what they record. Only signals of other workflows can go far beyond them.
         let isTooLong =
             isSwiftWorkflow

@@ -177,10 +177,10 @@ package struct WorkflowTaskPart: RunPart {
 
     // The suggestion has to come before a low limit of the namespace ends the run.
     private var hasManyEvents: Bool {
-        run.history.count >= min(Self.suggestedEventCountMax, run.state.limits.eventCount / 2)
+        run.history.count >= min(Self.suggestedEventCountMax, run.keptLimits.eventCount / 2)
     }
     private var hasManyBytes: Bool {
-        run.history.byteCount >= min(Self.suggestedByteCountMax, Int(run.state.limits.historyByteCount / 2))
+        run.history.byteCount >= min(Self.suggestedByteCountMax, Int(run.keptLimits.historyByteCount / 2))
     }
 
     private var reasonsToContinue: [Temporal.SuggestContinueAsNewReason] {

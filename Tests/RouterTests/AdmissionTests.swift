@@ -112,7 +112,7 @@ final class AdmissionTests: XCTestCase {
     }
 
     func test_afterAStartHasWaitedInVainTheLineStaysShortUntilTheFloodPauses() {
-        for (waited, waitingCount): (UInt64, Int) in [(999, 1_100), (1_000, 1_024)] {
+        for (waited, waitingCount): (UInt64, Int) in [(999, 4_200), (1_000, 4_096)] {
             let (node, first) = (fullNode(), ModelNode.Call())
             func keptCount(_ count: Int, _ kind: LoadKind = .start, of name: String = "loud") -> Int {
                 (0..<count).count { _ in node.call(kind, of: name).failure == nil }
@@ -121,9 +121,9 @@ final class AdmissionTests: XCTestCase {
             node.call(.start, of: "loud", first)
             node.stall(milliseconds: waited)
             XCTAssertEqual(first.failure, .resourceExhausted)
-            XCTAssertEqual(keptCount(1_100), waitingCount)
-            XCTAssertEqual([keptCount(1_100, of: "quiet"), keptCount(1, .request)], [1_100, 1])
-            for pause: UInt64 in [999, 999, 1_000] where waitingCount == 1_024 {
+            XCTAssertEqual(keptCount(4_200), waitingCount)
+            XCTAssertEqual([keptCount(4_200, of: "quiet"), keptCount(1, .request)], [4_200, 1])
+            for pause: UInt64 in [999, 999, 1_000] where waitingCount == 4_096 {
                 node.stall(milliseconds: pause)
                 XCTAssertEqual(keptCount(1), pause == 1_000 ? 1 : 0)
             }

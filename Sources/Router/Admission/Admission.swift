@@ -17,7 +17,7 @@ package final class Admission {
     /// Waiting calls of one namespace that proceed or are refused in one turn.
     static let releasedCountPerTurnMax = 256
     /// The starts that may wait while their namespace sheds load. Further ones are refused at once.
-    static let sheddingStartCountMax = 1_024
+    static let sheddingStartCountMax = 4_096
     /// A namespace sheds load for this long after one of its starts was refused for lack of room, or has waited this long in vain.
     static let sheddingMilliseconds: UInt64 = 1_000
 

@@ -33,7 +33,9 @@ public struct SavedText: Sendable, Equatable {
         guard !decoded.utf8.contains(0) else {
             throw Malformed(description: "it holds NUL bytes, so it is no text: save it as UTF-8")
         }
-        text = decoded.replacing("\r\n", with: "\n").replacing("\r", with: "\n")
+        // Nodes read some files every few seconds, and `replacing` is slow even when it finds nothing.
+        let hasReturns = decoded.utf8.contains(UInt8(ascii: "\r"))
+        text = hasReturns ? decoded.replacing("\r\n", with: "\n").replacing("\r", with: "\n") : decoded
     }
 
     /// Without blanks around them, and without empty ones.

@@ -125,7 +125,9 @@ public enum StateFiles {
             defer { file.close() }
             let byteCount = try file.byteCount
             guard offset < byteCount else { return [] }
-            var piece = [UInt8](repeating: 0, count: Int(min(UInt64(byteCountMax), byteCount - offset)))
+            let count = Int(min(UInt64(byteCountMax), byteCount - offset))
+            // `readAll` sets every byte, or throws.
+            var piece = [UInt8](unsafeUninitializedCapacity: count) { $1 = count }
             try file.readAll(into: &piece, at: offset, path: path)
             return piece
         }

@@ -184,7 +184,8 @@ package struct RaftLog: ~Copyable {
 
     /// Whether a committed, not yet applied entry changes the configuration.
     func hasUnappliedConfChange() -> Bool {
-        var low = applied + 1
+        // The application may have applied and compacted a part of the entries that it has not reported yet.
+        var low = max(applied + 1, firstIndex)
         let high = committed + 1
         // In pages, so that a long backlog does not come into memory at once.
         while low < high {

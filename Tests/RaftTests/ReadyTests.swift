@@ -56,6 +56,19 @@ final class ReadyTests: XCTestCase {
         XCTAssertGreaterThan(count, 3)
     }
 
+    func testANodeCampaignsWhileItHasCompactedAPartOfWhatItIsApplying() throws {
+        let (node, storage) = try leader()
+        while node.hasReady { try write(node.ready(), node, storage) }
+        try node.propose([7])
+        while node.hasReady { try write(node.ready(), node, storage) }
+        XCTAssertEqual([node.appliedIndex, node.lastIndex], [2, 4])
+        try storage.compact(to: 3)
+        try node.step(Message(kind: .heartbeat, to: 1, from: 2, term: 9))
+        try node.campaign()
+        while node.hasReady { try write(node.ready(), node, storage) }
+        XCTAssertEqual(node.lastIndex, 5, "it leads again")
+    }
+
     func testOnlyWhatWasToBeAppliedIsApplied() throws {
         let (node, _) = try leader()
         let append = try XCTUnwrap(node.ready().messages.first { $0.to == .localAppendThread })

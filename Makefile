@@ -79,7 +79,7 @@ bench-soak: build ## MINUTES=30 of full load on one node: do rate, p99 and memor
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/soak.py --minutes $(or $(MINUTES),30) --scale $(or $(SCALE),1)
 
-bench-tenants: build ## a quiet namespace beside a loud one, and a node under overload (3 minutes); ROWS="neighbour overload"
+bench-tenants: build ## a quiet namespace beside a loud one, and a node under overload (4 minutes); ROWS="neighbour overload"
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/tenants.py $(ROWS)
 

@@ -57,6 +57,7 @@ static const char *address, *namespace = "default", *prefix = "grow", *dataDirec
 static long total, first, activityCount = 3, payloadBytes = 1024, signalCount = 1250, width = 2000;
 static long concurrency = 200, pollerCount = 32, queueCount = 1, connectionCount = 8, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
+static int ownPID;
 static bool rejectsDuplicates, showsTenths, logsAnswers, isOpenLoop, isSticky = true;
 
 static void die(int code, const char *format, ...) {
@@ -80,7 +81,8 @@ typedef struct { uint32_t number; uint64_t value; const uint8_t *bytes; size_t c
 
 static void put(Buffer *to, const void *bytes, size_t count) {
   if (to->count + count > to->capacity) {
-    to->capacity = (to->count + count) * 2 + 64;
+    // Small buffers have one size, so the allocator reuses them at once. The generator shares its processors with the server.
+    to->capacity = to->count + count <= 512 ? 512 : (to->count + count) * 2;
     if (!(to->bytes = realloc(to->bytes, to->capacity))) die(2, "out of memory");
   }
   if (count) memcpy(to->bytes + to->count, bytes, count);
@@ -523,7 +525,7 @@ static void startJob(long run) {
   Buffer request = {0};
   putText(&request, 1, "%s", namespace);
   putText(&request, 2, "%s", identity);
-  putText(&request, 3, "%08x-0000-4000-8000-%012lx", getpid(), run);
+  putText(&request, 3, "%08x-0000-4000-8000-%012lx", ownPID, run);
   putText(&request, 4, ID, prefix, run);
   putNamed(&request, 5, "%s-type-%ld", prefix, run % 10);
   putNamed(&request, 6, QUEUE, prefix, run % queueCount);
@@ -542,7 +544,7 @@ static void start(long run) {
   putPayloads(&request, 5, run, 0);
   putDuration(&request, 8, 60000);
   putText(&request, 9, "%s", identity);
-  putText(&request, 10, "%08x-0000-4000-8000-%012lx", getpid(), run);
+  putText(&request, 10, "%08x-0000-4000-8000-%012lx", ownPID, run);
   if (rejectsDuplicates) putNumber(&request, 11, 3);
   putAttributes(&request, 15, run);
   begin("StartWorkflowExecution", &request, didSend, run, NULL);
@@ -561,7 +563,7 @@ static void sendSignal(long run, const char *name) {
   putText(&request, 3, "%s", name);
   putPayloads(&request, 4, run, 0);
   putText(&request, 5, "%s", identity);
-  putText(&request, 6, "%08x-0001-4000-8000-%012lx", getpid(), number++);
+  putText(&request, 6, "%08x-0001-4000-8000-%012lx", ownPID, number++);
   begin("SignalWorkflowExecution", &request, didSend, run, NULL);
 }
 
@@ -1013,7 +1015,8 @@ int main(int count, char **arguments) {
   signal(SIGPIPE, SIG_IGN);
   setvbuf(stdout, NULL, _IOLBF, 0);
   for (size_t i = 0; i < sizeof noise; i++) noise[i] = 'a' + random() % 26;
-  snprintf(identity, sizeof identity, "%d@grow-worker-host", getpid());
+  ownPID = getpid();
+  snprintf(identity, sizeof identity, "%d@grow-worker-host", ownPID);
   connections = calloc(connectionCount, sizeof *connections);
   for (int i = 0; i < connectionCount; i++) dial(&connections[i]);
   pthread_t watcher;

@@ -81,14 +81,24 @@ class Bench:
             with self.cluster(1) as (node,):
                 return count / Grown(program, node, "ended", int(count), *SMALL, "-c", at_once).seconds
 
+        def measure(count: float) -> list[Figure]:
+            best = max(rate(count, at_once) for at_once in (100, 400))
+            offered = int(OVERLOAD_FACTOR * best)
+            with self.cluster(1) as (node,):
+                flood = Grown(program, node, "ended", int(offered * 2 * self.seconds), *SMALL, "-O", "-R", offered)
+                done = flood["done_per_second_meanwhile"]
+                print(f"a round of overload: {done:,.0f} of {best:,.0f} workflows/s, {done / best:.2f}", flush=True)
+                return [
+                    Figure("offered starts/s, at least 4.5 times", best, flood["offered_per_second"], lowest_ratio=4.5),
+                    Figure("workflows/s, at least 0.8 times", best, done, lowest_ratio=0.8),
+                    Figure("peak MiB, at most --memory", self.mebibytes, node.peak_mebibytes, highest_ratio=1),
+                ]
+
         count = rate(1_000, 200) * self.seconds
-        best = max(rate(count, at_once) for at_once in (100, 400))
-        offered = int(OVERLOAD_FACTOR * best)
-        with self.cluster(1) as (node,):
-            flood = Grown(program, node, "ended", int(offered * 2 * self.seconds), *SMALL, "-O", "-R", offered)
-            yield Figure("offered starts/s, at least 4.5 times", best, flood["offered_per_second"], lowest_ratio=4.5)
-            yield Figure("workflows/s, at least 0.8 times", best, flood["done_per_second_meanwhile"], lowest_ratio=0.8)
-            yield Figure("peak MiB, at most --memory", self.mebibytes, node.peak_mebibytes, highest_ratio=1)
+        rounds = [measure(count) for _ in range(3)]
+        offers, rates, peaks = (sorted(figures, key=lambda figure: figure.measured / figure.base) for figures in zip(*rounds))
+        # The machine's speed changes between two measurements, so the rate is a median. The others are the worst of all rounds.
+        yield from (offers[0], rates[1], peaks[-1])
 
 
 def main() -> int:

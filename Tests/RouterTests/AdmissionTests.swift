@@ -76,11 +76,24 @@ final class AdmissionTests: XCTestCase {
         node.flood(2_000, .start, of: "loud")
         node.flood(200, .report, of: "loud")
         for isBehind in [false, true] {
-            for _ in 0..<80 {
+            for _ in 0..<160 {
                 if isBehind { node.admission.noteBacklog() }
                 node.turn()
             }
-            XCTAssertEqual(node.doneCounts["loud"], 200 + (isBehind ? 8 : 512))
+            XCTAssertEqual(node.doneCounts["loud"], 200 + (isBehind ? 4 : 512))
+        }
+    }
+
+    func test_aBacklogLimitsStartsWithoutALineOnlyOnASlowNode() {
+        for (commandTime, passedCount): (Nanoseconds, Int) in [(0, 100), (50_000, 4)] {
+            let node = ModelNode()
+            (node.writeTime, node.commandTime) = (500_000, commandTime)
+            node.flood(200, .report, of: "loud")
+            for _ in 0..<80 {
+                node.admission.noteBacklog()
+                node.turn()
+            }
+            XCTAssertEqual((0..<100).count { _ in node.call(.start, of: "loud").hasRun }, passedCount)
         }
     }
 
@@ -89,8 +102,9 @@ final class AdmissionTests: XCTestCase {
         node.commandTime = 1_000
         node.flood(2_000, .start, of: "loud")
         node.flood(1_000, .report, of: "loud")
-        for round in 0..<400 {
-            if round % 4 != 0 { node.admission.noteBacklog() }
+        node.turn(count: 160)
+        for round in 0..<240 {
+            if round % 13 != 0 { node.admission.noteBacklog() }
             node.turn()
         }
         XCTAssertEqual(node.doneCounts["loud"], 1_000 + 512)

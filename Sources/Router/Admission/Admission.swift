@@ -99,7 +99,8 @@ package final class Admission {
         if sharedUntil == nil {
             guard lane.kind == .start else { return true }
             // Only a flood of starts competes with the namespace's own workers.
-            let byteCountMax = lane.waiting.isEmpty ? AdmissionWindow.loneStartByteCount : window.startByteCount
+            let isFlood = !lane.waiting.isEmpty || window.isFallingBehind
+            let byteCountMax = isFlood ? window.startByteCount : AdmissionWindow.loneStartByteCount
             if lane.flyingByteCount < byteCountMax { return true }
         }
         return tenant.flyingByteCount < window.byteCount

@@ -24,7 +24,13 @@ struct AdmissionWindow {
     /// A probe has one call of each kind and namespace in flight, so it gets a smaller factor than an idle node.
     private static let probeFactor: UInt64 = 3
     /// Tasks also wait for a moment when they just miss a poll. Workers are behind only after so many such rounds in a row.
-    private static let roundsOfPassingBacklog = 3
+    private static let roundsOfPassingBacklog = 12
+    /// Within these values of `backlogStreak`, the room for starts changes by small steps.
+    private static let streaksOfSmallSteps = -16...64
+    /// After so many slow rounds with such tasks, the starts take the node's time away from the workers.
+    private static let roundsOfPassingOverload = 32
+    /// The starts that a namespace may have in flight while its workers catch up on an overloaded node.
+    static let startByteCountMin = 32 << 10
 
     private(set) var byteCount = Self.windowByteCountMin
     /// How much of a flood of starts the workers keep up with. It shrinks while they keep taking tasks that had to wait.
@@ -35,7 +41,7 @@ struct AdmissionWindow {
     private var recentTime: Nanoseconds = 0
     /// The rounds in a row that have widened the window, or narrowed it if this is negative.
     private var streak = 0
-    /// The rounds in a row in which workers have taken tasks that had to wait.
+    /// The rounds in a row in which workers have taken tasks that had to wait, or none if this is negative.
     private var backlogStreak = 0
     private var round = Round(start: 0)
     private var probe = Probe()
@@ -56,6 +62,9 @@ struct AdmissionWindow {
         /// The shortest command of the last two probes, so that one slow write does not count.
         var time: Nanoseconds = 0
     }
+
+    /// Starts are cheap. So a node may keep up with a flood of them, while their tasks pile up and become dearer.
+    var isFallingBehind: Bool { backlogStreak > Self.roundsOfPassingOverload && streak < -3 }
 
     var isProbing: Bool { probe.remainingRoundCount > 0 }
 
@@ -122,11 +131,18 @@ struct AdmissionWindow {
             streak = max(streak, 0) + 1
             byteCount = min(Self.windowByteCountMax, byteCount + byteCount / (streak > 3 ? 2 : 8))
         }
-        backlogStreak = round.hasBacklog ? backlogStreak + 1 : 0
+        resizeStarts(isWanted: isWanted)
+    }
+
+    /// A start causes tasks for several rounds, so large steps would swing between idle workers and a backlog.
+    private mutating func resizeStarts(isWanted: Bool) {
+        backlogStreak = round.hasBacklog ? max(backlogStreak, 0) + 1 : min(backlogStreak, 0) - 1
+        let step = startByteCount / (isWanted && Self.streaksOfSmallSteps.contains(backlogStreak) ? 128 : 16)
         if !isWanted || backlogStreak > Self.roundsOfPassingBacklog {
-            startByteCount = max(Self.windowByteCountMin, startByteCount - startByteCount / 16)
-        } else if backlogStreak == 0 {
-            startByteCount = min(Self.loneStartByteCount, startByteCount + startByteCount / 16)
+            let byteCountMin = isFallingBehind ? Self.startByteCountMin : Self.windowByteCountMin
+            startByteCount = max(byteCountMin, startByteCount - step)
+        } else if backlogStreak < 0 {
+            startByteCount = min(Self.loneStartByteCount, startByteCount + step)
         }
     }
 }

@@ -229,6 +229,7 @@ def test_mistakes_stop_seal_and_delete_nothing(processes, tmp_path, bucket):
     standby.send(signal.SIGTERM)
     assert standby.wait() == 0
     old.end()
+    other.end()
     before = files(tmp_path)
     assert "belongs to a standby" in refusal(processes, "--address", here, "--data-dir", standby.data_dir, "--bootstrap")
     assert "has the data of a node" in refusal(processes, "standby", *ARCHIVE, "--address", here, "--data-dir", "old")

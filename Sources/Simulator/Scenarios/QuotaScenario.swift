@@ -36,7 +36,8 @@ enum QuotaScenario {
             }
         }
         script.wait(for: "the answers to the starts", until: { answerCount == startCount })
-        script.call(GetNamespaceUsageRequest(namespace: name)) {
+        // Without a retention, a node that knows no leader answers from its own state.
+        script.call(GetNamespaceUsageRequest(namespace: name, retentionSeconds: 1)) {
             script.require(
                 started.count == quota && $0.runningCount == quota,
                 "\(started.count) have started, \($0.runningCount) run")

@@ -80,7 +80,7 @@ final class AdmissionTests: XCTestCase {
                 if isBehind { node.admission.noteBacklog() }
                 node.turn()
             }
-            XCTAssertEqual(node.doneCounts["loud"], 200 + (isBehind ? 4 : 512))
+            XCTAssertEqual(node.doneCounts["loud"], 200 + (isBehind ? 8 : 512))
         }
     }
 

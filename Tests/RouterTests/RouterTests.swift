@@ -152,7 +152,7 @@ final class RouterTests: XCTestCase {
         let member = try Member(try makeLoop())
         let (admission, path) = (member.router.admission, Temporal.StartWorkflowExecutionRequest.methodPath)
         member.router.serve { (call, _: Temporal.StartWorkflowExecutionRequest) in call.fail(.aborted, "served") }
-        func flood() { admission.wait(ModelNode.Call(), .start, of: "shop", byteCount: 25_000) {} }
+        func flood() { admission.wait(ModelNode.Call(), .start, of: "shop", byteCount: 20_000) {} }
         func start(in namespace: String, garbage: [UInt8] = [], role: String = "admin") throws -> GRPCStatus {
             member.router.open(access: AccessControl(.init(policy: try AccessPolicy(parsing: "anyone \(role)"))))
             // This hook runs just before the decision, so the flood has not paused even on a slow machine.

@@ -125,7 +125,9 @@ def test_a_client_misses_nothing_that_temporal_sends(plays, processes, scene):
     ours = plays[scene][1].result()
     found = problems(plays[scene][0].result, ours)
     for _ in range(REPLAY_COUNT):
-        if found and all(map(REFERENCE_RACE.search, found)):
+        # A busy reference server can lose a task with its poll, which shifts all later events. Its next play has to match wholly.
+        has_lost_task = any("instead of ['workflow_task_timed_out'" in problem for problem in found)
+        if has_lost_task or (found and all(map(REFERENCE_RACE.search, found))):
             found = problems(replay, ours)
     assert not found, "\n".join(found)
 

@@ -3,7 +3,7 @@ import RaftoralEngineMessages
 import RaftoralTelemetry
 import RaftoralWorkflows
 
-/// The leader proposes an entry for each schedule that is due. A tick also looks at each namespace in which actions wait.
+/// The leader proposes an entry for each schedule that is due. Each tick also checks namespaces with pending actions.
 final class ScheduleDeadlines: TimedJob {
     /// Schedules for which the leader proposes entries at once.
     private static let batchCountMax = 256

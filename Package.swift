@@ -41,10 +41,12 @@ let imports: KeyValuePairs = [
     "Testing": "Storage Reactor Cluster Raftoral Logging",
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
+    "Transfer":
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages ClusterClient ProtoJSON DequeModule Glibc",
     "ClientCommands":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Engine Reactor ArgumentParser FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Engine Reactor Transfer ArgumentParser FoundationEssentials Glibc",
     "CommandLine":
-        "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
+        "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":
         "Raft Storage StorageTesting Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages ClusterClient Cluster Archive Model Runtime Engine Router Workflows Node Web Logging DequeModule HeapModule Foundation Glibc",
     "SimulatorName": "Simulator",

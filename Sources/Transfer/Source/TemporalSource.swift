@@ -1,0 +1,107 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralProtobuf
+import RaftoralTransport
+
+/// A namespace of a Temporal server, through its public API.
+package final class TemporalSource: NamespaceClient {
+    package let address: HostPort
+    package let namespace: String
+    private let context: TransferContext
+    private let client: NodeClient
+    private let timeout: Nanoseconds
+    private var pace: CallPace
+    private var hasAnswered = false
+    private var hasWarned = false
+
+    /// One answer of the server from which an import reads.
+    static let answerByteCountMax = 64 << 20
+    /// How long an import repeats a call that its source throttles or cannot serve.
+    static let retrySecondsMax: UInt64 = 120
+
+    /// `environment` has the TLS settings and the credentials of the source, and none of the target.
+    package init(
+        address: HostPort, namespace: String, environment: Environment, callsPerSecond: Int, timeout: Nanoseconds,
+        context: TransferContext
+    ) {
+        self.address = address
+        self.namespace = namespace
+        self.context = context
+        self.timeout = timeout
+        pace = CallPace(callsPerSecond: callsPerSecond)
+        var environment = environment
+        // Temporal Cloud routes calls with an API key by this header.
+        if namespace.utf8.allSatisfy({ (0x21...0x7E).contains($0) }) {
+            environment.credentials.append(("temporal-namespace", namespace))
+        }
+        var limits = WireLimits()
+        limits.messageByteCountMax = Self.answerByteCountMax
+        client = NodeClient(
+            environment: environment, limits: limits, target: address,
+            random: SeededRandom(seed: environment.randomSeed))
+    }
+
+    /// How the journal names the source.
+    package var name: String { "\(address)/\(namespace)" }
+    /// The present limit, which falls when the source throttles.
+    package var callsPerSecond: Int { Int(pace.rate) }
+
+    package func close() { client.close() }
+
+    package func call(_ path: String, _ request: [UInt8]) async throws -> [UInt8] {
+        let clock = context.environment.clock
+        var deadline: Nanoseconds?
+        var backoff = Nanoseconds.milliseconds(50)
+        while true {
+            let wait = pace.reserve(at: clock.now)
+            if wait > 0 { await context.pause(wait) }
+            let status: GRPCStatus
+            do throws(GRPCStatus) {
+                let answer = try await client.call(path, RawMessage(request), RawMessage.self, timeout: timeout)
+                hasAnswered = true
+                pace.succeeded()
+                return answer.bytes
+            } catch {
+                status = error
+            }
+            let end = deadline ?? clock.now + .seconds(Self.retrySecondsMax)
+            deadline = end
+            guard mayPass(status), clock.now < end else { throw failure(status, of: path) }
+            if status.code == .resourceExhausted { pace.throttled(at: clock.now) }
+            if !hasWarned {
+                context.reporter.warn("the source \(address) answers '\(status)': slowing down and trying again")
+            }
+            hasWarned = true
+            await context.pause(backoff)
+            backoff = min(2 * backoff, .seconds(5))
+        }
+    }
+
+    private func mayPass(_ status: GRPCStatus) -> Bool {
+        switch status.code {
+        case .resourceExhausted: true
+        // A source that has never answered is a mistake in the flags, which is reported at once.
+        case .unavailable, .deadlineExceeded, .aborted, .cancelled, .unknown: hasAnswered
+        default: false
+        }
+    }
+
+    private func failure(_ status: GRPCStatus, of path: String) -> TransferFailure {
+        let advice =
+            switch status.code {
+            case .unavailable where !hasAnswered:
+                "Check --from. A source with TLS needs --from-tls or --from-tls-ca, and may need --from-tls-cert."
+            case .unauthenticated, .permissionDenied:
+                "Give an API key by --from-api-key-file, or a certificate by --from-tls-cert, that may write to the namespace."
+            case .notFound where status.cause == .unknownNamespace: "--from-namespace gives its name on the source."
+            case .resourceExhausted: "Repeat the command with a lower --from-rate."
+            case .unavailable, .deadlineExceeded: "Repeat the command when the source answers again."
+            default: ""
+            }
+        let method = path.split(separator: "/").last ?? ""
+        return TransferFailure(
+            "the source \(name) failed \(method): \(status)" + (advice.isEmpty ? "" : "\n  • \(advice)"),
+            // Callers take NOT_FOUND to mean that one run is gone.
+            code: status.cause == .unknownNamespace ? nil : status.code)
+    }
+}

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import uuid
 
 import pytest
 
@@ -90,6 +91,30 @@ def cluster(program, tmp_path_factory):
         yield started.cluster(3)
     finally:
         started.end_all()
+
+
+@pytest.fixture(scope="module")
+def both_sides(program, tmp_path_factory):
+    """The addresses of Temporal's server and of a node, shared by the tests of a module."""
+    from moves import source_server
+    from nodes import Processes
+
+    started = Processes(program, tmp_path_factory.mktemp("sides"))
+    try:
+        node = started.node("--bootstrap")
+        yield source_server(started), node.wait_until_running().address
+    finally:
+        started.end_all()
+
+
+@pytest.fixture
+def move(processes, both_sides):
+    """A new namespace on Temporal's server, which the node lacks."""
+    from moves import Move
+
+    made = Move(processes, *both_sides, f"shop-{uuid.uuid4().hex[:8]}")
+    yield made.register()
+    made.close()
 
 
 @pytest.fixture(scope="session")

@@ -87,16 +87,16 @@ class Call:
 class Player:
     """Plays one scene. Its workflow id and its task queue have the name of the scene."""
 
-    def __init__(self, channel, name):
-        self.channel, self.name, self.steps = channel, name, []
+    def __init__(self, channel, name, namespace="default", first_request=0):
+        self.channel, self.name, self.namespace, self.steps = channel, name, namespace, []
         self.queue = {"name": name}
         self.execution = {"workflow_id": name}
-        self.numbers = itertools.count()
+        self.numbers = itertools.count(first_request)
 
     def begin(self, method, *, within=PATIENCE, client="temporal-go", **fields):
         path, messages = next((path, found) for path, found in SERVICES.items() if hasattr(found, f"{method}Request"))
         request, response = getattr(messages, f"{method}Request"), getattr(messages, f"{method}Response")
-        usual = {"namespace": "default", "identity": "player", "request_id": f"{self.name}-{next(self.numbers)}"}
+        usual = {"namespace": self.namespace, "identity": "player", "request_id": f"{self.name}-{next(self.numbers)}"}
         fields = {name: value for name, value in usual.items() if name in request.DESCRIPTOR.fields_by_name} | fields
         stub = self.channel.unary_unary(path + method, request.SerializeToString, response.FromString)
         metadata = [("client-name", client), ("client-version", "1.38.0"), ("supported-features", "follows-next-run-id")]

@@ -16,7 +16,9 @@ package enum LoadKind {
 }
 
 extension Method {
-    private var name: Substring { path.split(separator: "/").last ?? "" }
+    private var name: Substring {
+        path.utf8.lastIndex(of: UInt8(ascii: "/")).map { path[path.utf8.index(after: $0)...] } ?? path[...]
+    }
 
     /// Nil: the call never waits, because it has no namespace, or because people need it to deal with an overload.
     package var loadKind: LoadKind? {
@@ -33,7 +35,7 @@ extension Method {
             "GetWorkflowExecutionHistory", "GetWorkflowResult", "Poll", "RequestCancel", "Cancel", "Terminate",
             "Delete", "Stop",
         ]
-        return loadKind?.isRefusable == true && !free.contains { name.hasPrefix($0) }
+        return loadKind?.isRefusable == true && !free.contains { [name] in name.hasPrefix($0) }
     }
 
     private static let starts: Set<Substring> = [

@@ -79,11 +79,15 @@ package struct ClusterClient {
         channel = ClusterChannel(peers: options.address.addresses, environment: environment, limits: limits)
     }
 
+    func signedInChannel() async throws(ClientFailure) -> ClusterChannel {
+        try await login?.client().channel ?? channel
+    }
+
     /// With `waits`, for as long as it takes. `kind`: every command is recognised by the cluster when it is repeated.
     package func call<Request: MethodRequest>(
         _ request: Request, kind: CallKind = .read, waits: Bool = false
     ) async throws(ClientFailure) -> Request.Answer {
-        let channel = try await login?.client().channel ?? channel
+        let channel = try await signedInChannel()
         do throws(GRPCStatus) {
             return try await channel.call(
                 Request.methodPath, request, Request.Answer.self, kind: kind,

@@ -68,7 +68,10 @@ package struct CommandSummary {
         case .deleteSchedule(let command): destroys(command.scheduleID)
         case .deleteEndpoint(let command): (namespace, target, isDestructive) = ("", command.id, true)
         case .startBatch(let command): destroys(command.request.jobID)
-        case .updateNamespace(let command): (target, isDestructive) = (namespace, command.retentionMilliseconds != 0)
+        case .updateNamespace(let command):
+            (target, isDestructive) = (
+                namespace, command.retentionMilliseconds != 0 || command.coldStorage?.isOn == false
+            )
         case .searchAttributes(let command):
             if !command.removed.isEmpty { destroys(command.removed.joined(separator: ",")) }
         case .deployment(let command): if let action = command.action { describe(action) }
@@ -90,7 +93,7 @@ package struct CommandSummary {
         case .advanceSchedule(let command): concerns(command.scheduleID)
         case .configureQueue(let command): concerns(command.request.taskQueue)
         case .endBatch(let command): concerns(command.jobID)
-        case .limitNamespace: concerns(namespace)
+        case .limitNamespace, .expireRuns: concerns(namespace)
         case .registerNamespace(let command):
             concerns(command.record.name)
             namespace = target

@@ -27,14 +27,20 @@ public final class Namespace {
     fileprivate(set) var storedByteCountMax: Int64 = 0
     package fileprivate(set) var runLimits: RunLimits?
 
-    init(_ record: NamespaceRecord) { self.record = record }
+    /// Cached from `record.coldStorage`. While it holds, time expires no run: only `ExpireRuns` does.
+    package fileprivate(set) var exportsRuns: Bool
+
+    init(_ record: NamespaceRecord) {
+        self.record = record
+        exportsRuns = record.coldStorage?.isOn == true
+    }
 
     public var number: Number { record.number }
     public var name: String { record.name }
 
     /// Runs that ended before this time count as absent, whether or not the store has deleted them yet.
     public func expiry(at milliseconds: Int64) -> Int64 {
-        let retention = record.retentionMilliseconds
+        let retention = exportsRuns ? 0 : record.retentionMilliseconds
         return max(record.expiredMilliseconds, retention > 0 ? milliseconds &- retention : 0)
     }
 
@@ -43,7 +49,7 @@ public final class Namespace {
         guard let oldest = oldestEndMilliseconds else { return nil }
         if oldest < record.expiredMilliseconds { return 0 }
         let retention = record.retentionMilliseconds
-        return retention > 0 ? oldest &+ retention &+ min(retention / 20 + 1, 60_000) : nil
+        return retention > 0 && !exportsRuns ? oldest &+ retention &+ min(retention / 20 + 1, 60_000) : nil
     }
 }
 
@@ -79,6 +85,9 @@ public final class Namespaces {
     /// In the order of their numbers.
     public var all: [Namespace] { byNumber.values.ordered { $0.number < $1.number } }
 
+    /// Those with cold storage, in the order of their numbers.
+    package var exporting: [Namespace] { byNumber.values.filter(\.exportsRuns).ordered { $0.number < $1.number } }
+
     private func insert(_ namespace: Namespace) {
         byName[UTF8Key(namespace.name)] = namespace
         byNumber[namespace.number] = namespace
@@ -87,6 +96,7 @@ public final class Namespaces {
     func restore(_ records: [NamespaceRecord], highestNumber: Namespace.Number) {
         self.highestNumber = highestNumber
         for record in records { if record.number == 0 { standard.record = record } else { insert(Namespace(record)) } }
+        standard.exportsRuns = standard.record.coldStorage?.isOn == true
         for namespace in byNumber.values {
             namespace.settingsByteCount = namespace.record.queues.reduce(0) { $0 + $1.encoded().count }
         }
@@ -128,12 +138,14 @@ public final class Namespaces {
             guard namespace !== standard else { throw .precondition("the namespace 'default' cannot be deprecated") }
             record.isDeprecated = true
         }
-        if update.retentionMilliseconds != 0 {
-            // A longer retention brings nothing back.
+        if update.retentionMilliseconds != 0 || update.coldStorage != nil {
+            // Neither a longer retention nor cold storage brings anything back.
             record.expiredMilliseconds = namespace.expiry(at: milliseconds)
-            record.retentionMilliseconds = max(0, update.retentionMilliseconds)
+            try record.changeColdStorage(to: update.coldStorage)
         }
+        if update.retentionMilliseconds != 0 { record.retentionMilliseconds = max(0, update.retentionMilliseconds) }
         namespace.record = try Self.checked(record)
+        namespace.exportsRuns = record.coldStorage?.isOn == true
         changed.insert(record.number)
         schedulePurge()
     }
@@ -182,7 +194,7 @@ public final class Namespaces {
         }
     }
 
-    private func schedulePurge() { purgeMilliseconds = byNumber.values.compactMap(\.purgeMilliseconds).min() }
+    func schedulePurge() { purgeMilliseconds = byNumber.values.compactMap(\.purgeMilliseconds).min() }
 }
 
 extension ExecutionMachine {

@@ -1,0 +1,54 @@
+import RaftoralBase
+import RaftoralEngineMessages
+
+extension ExecutionCommand.ExpireRuns: RunlessCommand {
+    static var requiredLevel: UInt32 { Version.correctionsLevel }
+    var freesSpace: Bool { true }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        let namespace = engine.scope
+        // The leader has chosen the runs by settings that may have changed, and an earlier leader's entry may come late.
+        guard var cold = namespace.record.coldStorage, cold.isOn, cold.marker == marker, cold.generation == generation,
+            (milliseconds, lastRun) > (namespace.record.expiredMilliseconds, cold.lastRun)
+        else { return .done }
+        cold.lastRun = lastRun
+        namespace.record.coldBox = .coldStorage(cold)
+        namespace.record.expiredMilliseconds = milliseconds
+        engine.namespaces.changed.insert(namespace.number)
+        engine.namespaces.schedulePurge()
+        return .done
+    }
+}
+
+extension NamespaceRecord {
+    package var coldStorage: ColdStorage? { if case .coldStorage(let cold) = coldBox { cold } else { nil } }
+
+    /// - Parameter wanted: nil if only the retention changes.
+    mutating func changeColdStorage(to wanted: ColdStorage?) throws(ExecutionRejection) {
+        guard var cold = wanted ?? coldStorage else { return }
+        guard cold.marker == coldStorage?.marker ?? cold.marker else {
+            throw .precondition("another call has just set up the cold storage of namespace '\(name)': try again")
+        }
+        (cold.generation, cold.lastRun) = ((coldStorage?.generation ?? 0) &+ 1, 0)
+        coldBox = .coldStorage(cold)
+    }
+}
+
+extension Namespace {
+    /// The leader may export the runs that ended before this time.
+    package func exportLimit(at milliseconds: Int64) -> Int64 {
+        let retention = record.retentionMilliseconds
+        return max(record.expiredMilliseconds, retention > 0 ? milliseconds &- retention : 0)
+    }
+
+    /// When the oldest run that may await its export has passed the retention.
+    package var exportDueMilliseconds: Int64? {
+        guard let oldest = oldestEndMilliseconds, record.retentionMilliseconds > 0 else { return nil }
+        return max(oldest, record.expiredMilliseconds) &+ record.retentionMilliseconds
+    }
+
+    /// The time by which a run is retained that arrives ended. It never lies among the times that the export may have passed.
+    func retainedEnd(ofImported closedMilliseconds: Int64, at milliseconds: Int64) -> Int64 {
+        exportsRuns ? max(closedMilliseconds, exportLimit(at: milliseconds) &+ 1) : closedMilliseconds
+    }
+}

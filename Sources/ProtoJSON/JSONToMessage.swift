@@ -18,6 +18,8 @@ struct JSONToMessage {
     var output = [UInt8]()
     var anyDepth = 0
     var valueCount = 0
+    /// The members that the open objects have had. One list for all saves allocations.
+    var given: [(place: Int, oneof: UInt64?)] = []
 
     /// Writes the fields of the next value.
     mutating func message(_ type: MessageType) throws(JSONFailure) {
@@ -37,31 +39,52 @@ struct JSONToMessage {
     }
 
     private mutating func members(_ type: MessageType, isInAny: Bool = false) throws(JSONFailure) {
-        var seen: [FieldType] = []
-        var set: [FieldType] = []
+        let first = given.count
+        defer { given.removeLast(given.count - first) }
         try reader.beginObject()
-        while let name = try reader.nextName() {
-            if isInAny, name == "@type" {
+        while let quoted = try reader.nextQuotedName() {
+            guard let place = try place(of: quoted, in: type) else {
+                let name = Self.name(quoted)
+                guard isInAny, name == "@type" else {
+                    throw JSONFailure("unknown field \"\(shortened(name))\" in \(type.name)")
+                }
                 try reader.skipValue()
                 continue
             }
-            guard let field = type.field(named: name) else {
-                throw JSONFailure("unknown field \"\(shortened(name))\" in \(type.name)")
+            let (field, isNull) = (type.fields[place], (try? reader.kind()) == .null && reader.takeNull())
+            let oneof = isNull ? nil : field.oneof
+            for index in first..<given.count {
+                let other = given[index]
+                guard other.place != place else { throw JSONFailure("\"\(Self.name(quoted))\" is given twice") }
+                guard oneof == nil || other.oneof != oneof else {
+                    throw JSONFailure(
+                        "give \"\(type.fields[other.place].jsonName)\" or \"\(Self.name(quoted))\", not both")
+                }
             }
-            guard !seen.contains(where: { $0 === field }) else { throw JSONFailure("\"\(name)\" is given twice") }
-            seen.append(field)
-            if reader.takeNull() { continue }
-            if let oneof = field.oneof, let other = set.first(where: { $0.oneof == oneof }) {
-                throw JSONFailure("give \"\(other.jsonName)\" or \"\(name)\", not both")
-            }
-            set.append(field)
-            do { try content(of: field) } catch { throw error.within(name) }
+            given.append((place, oneof))
+            if isNull { continue }
+            do { try content(of: field) } catch { throw error.within(Self.name(quoted)) }
         }
     }
 
-    private mutating func content(of field: FieldType) throws(JSONFailure) {
-        if let (key, value) = field.mapFields { return try map(field, key, value) }
+    private func place(of quoted: ArraySlice<UInt8>, in type: MessageType) throws(JSONFailure) -> Int? {
+        if let place = type.places[quoted] { return place }
+        return type.places[try JSONReader.unescape(quoted)[...]]
+    }
+
+    private static func name(_ quoted: ArraySlice<UInt8>) -> String {
+        String(decoding: (try? JSONReader.unescape(quoted)) ?? [], as: UTF8.self)
+    }
+
+    /// The next string. It is copied only if it has an escape.
+    private mutating func string() throws(JSONFailure) -> ArraySlice<UInt8> {
+        let quoted = try reader.quoted()
+        return quoted.contains(UInt8(ascii: "\\")) ? try JSONReader.unescape(quoted)[...] : quoted
+    }
+
+    mutating func content(of field: FieldType) throws(JSONFailure) {
         guard field.isRepeated else { return try value(field) }
+        if let (key, value) = field.mapFields { return try map(field, key, value) }
         try reader.beginArray()
         while try reader.nextElement() { try value(field) }
     }
@@ -70,7 +93,10 @@ struct JSONToMessage {
         var seen: Set<[UInt8]> = []
         try reader.beginObject()
         while let name = try reader.nextName() {
-            let key = try encode(text: Array(name.utf8), as: keyField)
+            let key =
+                keyField.kind == .string
+                ? FieldWriter.encode { $0.bytes(keyField.number, Array(name.utf8)) }
+                : try encode(text: Array(name.utf8), as: keyField)
             guard seen.insert(key).inserted else { throw JSONFailure("\"\(shortened(name))\" is given twice") }
             let start = output.count
             output += key
@@ -108,7 +134,8 @@ struct JSONToMessage {
             try message(type)
             output.wrap(from: start, as: field.number)
         } else if field.kind == .string {
-            output.appendField(field.number, try reader.string())
+            let text = try string()
+            output.appendField(field.number, text)
         } else if field.kind == .bytes {
             guard let bytes = Base64.decode(eitherAlphabet: try reader.string()) else {
                 throw JSONFailure("expected base64")
@@ -138,7 +165,9 @@ struct JSONToMessage {
         guard kind == .string || kind == .number else {
             throw JSONFailure(field.enumeration.map { "expected a name of \($0.name)" } ?? "expected a number")
         }
-        let bytes = kind == .string ? try reader.string()[...] : try reader.number()
+        let bytes = kind == .string ? try string() : try reader.number()
+        if let number = field.enumeration?.numbers[bytes] { return UInt64(truncatingIfNeeded: number) }
+        if field.kind == .int64 || field.kind == .int32, let number = ScalarTexts.smallInteger(bytes) { return number }
         let text = String(decoding: bytes, as: UTF8.self)
         var check = JSONReader(bytes)
         let isNumber = (try? check.number())?.count == bytes.count

@@ -4,7 +4,7 @@ import RaftoralTransport
 
 /// Writes an encoded message as JSON (protobuf.dev, "ProtoJSON Format"). Fields that its type does not have are left out.
 struct MessageToJSON {
-    private typealias Value = ProtobufFields.Value
+    typealias Value = ProtobufFields.Value
     /// `place`: that of the field in its type.
     private typealias Occurrence = (place: Int, value: Value)
 
@@ -156,7 +156,7 @@ struct MessageToJSON {
         writer.endObject()
     }
 
-    private mutating func value(_ value: Value, _ field: FieldType) throws(JSONFailure) {
+    mutating func value(_ value: Value, _ field: FieldType) throws(JSONFailure) {
         switch value {
         case .bytes(let bytes):
             if let type = field.message { return try message(bytes, type) }

@@ -44,6 +44,13 @@ enum ScalarTexts {
         return isNegative ? (-seconds, -nanos) : (seconds, nanos)
     }
 
+    /// A shortcut for most numbers: up to 9 digits, of which the first is no 0.
+    static func smallInteger(_ text: ArraySlice<UInt8>) -> UInt64? {
+        let zero = UInt8(ascii: "0")
+        guard (1...9).contains(text.count), text.first != zero, text.allSatisfy({ $0 &- zero < 10 }) else { return nil }
+        return text.reduce(0) { 10 * $0 + UInt64($1 & 15) }
+    }
+
     /// The exact value of a number of JSON, such as `1e3` or `5.0`. Nil if it has a fraction, or more than 20 digits.
     static func integer(_ number: ArraySlice<UInt8>) -> Int128? {
         var rest = number

@@ -84,13 +84,14 @@ package final class MessageType: @unchecked Sendable {
     /// By their numbers.
     let fields: [FieldType]
     private let numbers: [UInt64]
-    private let byName: [String: FieldType]
+    /// The places in `fields`, by both names of each.
+    let places: NameTable
 
     fileprivate init(_ name: String, _ descriptor: NumberedFields) {
         self.name = name
         let fields = descriptor.parts(MessageField.field).map(FieldType.init).ordered { $0.number < $1.number }
         self.fields = fields
-        byName = Dictionary(fields.flatMap { [($0.name, $0), ($0.jsonName, $0)] }) { first, _ in first }
+        places = NameTable(fields.enumerated().flatMap { [($1.name, $0), ($1.jsonName, $0)] })
         numbers = fields.map(\.number)
         form =
             switch name {
@@ -108,7 +109,7 @@ package final class MessageType: @unchecked Sendable {
     }
 
     /// By its name in the .proto file or in JSON.
-    func field(named name: String) -> FieldType? { byName[name] }
+    func field(named name: String) -> FieldType? { places[name].map { fields[$0] } }
 
     /// In `fields`.
     func place(of number: UInt64) -> Int? { numbers.firstIndex(of: number) }
@@ -145,8 +146,8 @@ final class FieldType {
     /// A field that is `optional` has a oneof of its own.
     let oneof: UInt64?
     fileprivate let typeName: String
-    fileprivate(set) var message: MessageType?
-    fileprivate(set) var enumeration: EnumType?
+    @exclusivity(unchecked) fileprivate(set) var message: MessageType?
+    @exclusivity(unchecked) fileprivate(set) var enumeration: EnumType?
 
     fileprivate init(_ descriptor: NumberedFields) {
         name = descriptor.text(MemberField.name)
@@ -169,19 +170,19 @@ final class FieldType {
 final class EnumType {
     let name: String
     private(set) var names: [Int32: [UInt8]] = [:]
-    private var numbers: [String: Int32] = [:]
+    let numbers: NameTable
 
     fileprivate init(_ descriptor: NumberedFields) {
         name = descriptor.text(EnumField.name)
-        for value in descriptor.parts(EnumField.value) {
-            let number = Int32(truncatingIfNeeded: value.number(EnumValueField.number) ?? 0)
-            numbers[value.text(EnumValueField.name)] = number
-            if names[number] == nil { names[number] = Array(value.text(EnumValueField.name).utf8) }
+        let values = descriptor.parts(EnumField.value).map {
+            ($0.text(EnumValueField.name), Int32(truncatingIfNeeded: $0.number(EnumValueField.number) ?? 0))
         }
+        numbers = NameTable(values.map { ($0, Int($1)) })
+        for (name, number) in values where names[number] == nil { names[number] = Array(name.utf8) }
     }
 
     /// As at Temporal, `Workflow` and `WORKFLOW` also stand for `TASK_QUEUE_TYPE_WORKFLOW`.
-    func number(of text: String) -> Int32? {
+    func number(of text: String) -> Int? {
         if let number = numbers[text] { return number }
         let prefix = snakeCase(name).dropFirst().uppercased()
         return numbers[prefix + snakeCase(text).uppercased()] ?? numbers[prefix + "_" + text]

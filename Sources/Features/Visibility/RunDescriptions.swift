@@ -41,7 +41,7 @@ extension Execution {
         }
     }
 
-    fileprivate var description: Temporal.DescribeWorkflowExecutionResponse {
+    var description: Temporal.DescribeWorkflowExecutionResponse {
         let executionTimeout = request.workflowExecutionTimeout.milliseconds
         var info = info
         info.autoResetPoints = Temporal.ResetPoints(points: reset.points)

@@ -1,0 +1,140 @@
+import RaftoralBase
+import RaftoralProtobuf
+
+/// A run as one line of JSON. docs/operating/export.md describes the members.
+package struct RunLine: Sendable {
+    package var workflowID = ""
+    package var runID = ""
+    /// An encoded `History`.
+    package var history: [UInt8] = []
+    /// An encoded `DescribeWorkflowExecutionResponse`.
+    package var description: [UInt8] = []
+    /// An encoded `History` of the events that came during a workflow task.
+    package var bufferedEvents: [UInt8] = []
+    /// The source holds the run for a move.
+    package var isHeld = false
+    /// The name of the file that has the history, if the line does not.
+    package var historyFile = ""
+
+    /// The JSON of one run in an export.
+    package static let jsonByteCountMax = 256 << 20
+    /// A history or a description that is read from JSON, as protobuf.
+    private static let messageByteCountMax = 64 << 20
+
+    private static let historyType = type("history.v1.History")
+    private static let descriptionType = type("workflowservice.v1.DescribeWorkflowExecutionResponse")
+
+    private static func type(_ name: String) -> MessageType {
+        guard let type = try? Schema.embedded.temporal(name) else { invariantBroken("served messages are described") }
+        return type
+    }
+
+    package init(
+        workflowID: String, runID: String, history: [UInt8], description: [UInt8] = [], bufferedEvents: [UInt8] = []
+    ) {
+        (self.workflowID, self.runID, self.history) = (workflowID, runID, history)
+        (self.description, self.bufferedEvents) = (description, bufferedEvents)
+    }
+
+    // MARK: - Writing
+
+    /// Ends with a line feed.
+    package func json() throws(JSONFailure) -> [UInt8] {
+        try Self.written { out throws(JSONFailure) in
+            out.writer.beginObject()
+            for (name, text) in [("workflowId", workflowID), ("runId", runID), ("historyFile", historyFile)]
+            where !text.isEmpty {
+                out.writer.name(name)
+                out.writer.string(text)
+            }
+            try writeSummary(to: &out)
+            if isHeld {
+                out.writer.name("held")
+                out.writer.literal("true")
+            }
+            let messages = [
+                ("description", description, Self.descriptionType),
+                ("bufferedEvents", bufferedEvents, Self.historyType),
+                ("history", historyFile.isEmpty ? history : [], Self.historyType),
+            ]
+            for (name, bytes, type) in messages where !bytes.isEmpty {
+                out.writer.name(name)
+                try out.message(bytes[...], type)
+            }
+            out.writer.endObject()
+        }
+    }
+
+    /// The history alone, as the replayers of Temporal's SDKs read it.
+    package func historyJSON() throws(JSONFailure) -> [UInt8] {
+        try Self.written { out throws(JSONFailure) in try out.message(history[...], Self.historyType) }
+    }
+
+    private static func written(_ write: (inout MessageToJSON) throws(JSONFailure) -> Void) throws(JSONFailure)
+        -> [UInt8]
+    {
+        var out = MessageToJSON(
+            schema: .embedded, writesShorthand: false, writer: JSONWriter(byteCountMax: jsonByteCountMax))
+        try write(&out)
+        guard !out.writer.isFull else { throw JSONFailure("it has more than \(jsonByteCountMax) bytes as JSON") }
+        return out.writer.bytes + [0x0A]
+    }
+
+    /// Repeats what most queries ask for at the top level.
+    private func writeSummary(to out: inout MessageToJSON) throws(JSONFailure) {
+        guard let info = Self.descriptionType.field(named: "workflowExecutionInfo") else { return }
+        var fields = ProtobufFields(NumberedFields(description[...]).bytes(info.number))
+        while let (number, value) = try? fields.next() {
+            guard let type = info.message, let field = type.place(of: number).map({ type.fields[$0] }) else { continue }
+            if field.jsonName == "type", let name = field.message?.fields.first {
+                out.writer.name("workflowType")
+                out.writer.string(NumberedFields(value.bytes).bytes(name.number))
+            } else if ["status", "startTime", "closeTime"].contains(field.jsonName) {
+                out.writer.name(field.jsonName)
+                try out.value(value, field)
+            }
+        }
+    }
+
+    // MARK: - Reading
+
+    /// Also reads a history alone, which leaves the ids empty. Members that later releases or people add are skipped.
+    package init(json: ArraySlice<UInt8>) throws(JSONFailure) {
+        var input = JSONToMessage(
+            schema: .embedded, shorthand: .never, byteCountMax: Self.messageByteCountMax, reader: JSONReader(json))
+        // The limit of requests does not apply: a history may have millions of values.
+        input.valueCount = .min
+        input.output.reserveCapacity(json.count / 4)
+        try input.reader.beginObject()
+        while let name = try input.reader.nextName() {
+            if input.reader.takeNull() { continue }
+            do { try read(name, from: &input) } catch { throw error.within(name) }
+        }
+        try input.reader.end()
+    }
+
+    private mutating func read(_ name: String, from input: inout JSONToMessage) throws(JSONFailure) {
+        switch name {
+        case "workflowId": workflowID = try input.reader.text()
+        case "runId": runID = try input.reader.text()
+        case "historyFile": historyFile = try input.reader.text()
+        case "held": isHeld = try input.reader.boolean()
+        case "description": description = try input.take(Self.descriptionType)
+        case "bufferedEvents": bufferedEvents = try input.take(Self.historyType)
+        case "history": history = try input.take(Self.historyType)
+        case "events":
+            try input.content(of: Self.historyType.fields[0])
+            (history, input.output) = (input.output, [])
+        default: try input.reader.skipValue()
+        }
+    }
+}
+
+extension JSONToMessage {
+    /// Encodes the next value, and keeps the buffer for the one after it.
+    fileprivate mutating func take(_ type: MessageType) throws(JSONFailure) -> [UInt8] {
+        try message(type)
+        defer { output.removeAll(keepingCapacity: true) }
+        return output.withUnsafeBufferPointer { Array($0) }
+    }
+}

@@ -36,9 +36,11 @@ extension ExecutionMachine {
                 throw .invalid("the namespace '\(start.namespace)' does not exist")
             }
             if case .start(let start) = command, rules.recordsCallers { change.principal = start.principal }
-            if let run = enter(Target(command)) {
-                change.allow(affordable(receivers(of: command, run), beside: run, lookUp))
+            let run = enter(Target(command))
+            if run?.isHeld == true || scope.isClosed, let reason = obstacle(to: Target(command)) {
+                throw .unavailable(reason)
             }
+            if let run { change.allow(affordable(receivers(of: command, run), beside: run, lookUp)) }
             result = try swiftCommands.perform(command, &change)
         } catch {
             result = .refused(error)
@@ -81,9 +83,9 @@ extension ExecutionMachine {
         var result = ExecutionResult.done
         do throws(ExecutionRejection) {
             guard enter(context.namespace) else { throw .namespaceNotFound(context.namespace) }
-            if let run = enter(command.runTarget) {
-                change.allow(affordable(command.receivers(from: run), beside: run, lookUp))
-            }
+            let run = enter(command.runTarget)
+            if run?.isHeld == true || scope.isClosed { try requireAvailability(for: command) }
+            if let run { change.allow(affordable(command.receivers(from: run), beside: run, lookUp)) }
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
         } catch {
             result = .refused(error)

@@ -159,9 +159,9 @@ public final class ExecutionMachine {
     }
 
     /// A new run, in the namespace of the entry.
-    func insert(_ run: Execution) {
+    func insert(_ run: Execution, isNewest: Bool = true) {
         (run.namespace, run.state.namespace) = (scope, scope.number)
-        cache.insert(run, isNewest: true)
+        cache.insert(run, isNewest: isNewest)
         remembered.byteCount += run.byteCount
         guard run.isRunning else { return }
         runningCount += 1

@@ -52,6 +52,8 @@ public enum ExecutionResult: Equatable, Sendable {
     indirect case runOptions(Temporal.WorkflowExecutionOptions)
     /// Of a worker deployment, with the token that it has now.
     indirect case routed(before: DeploymentRouting, conflictToken: [UInt8])
+    case journal(ImportJournal)
+    case imported(Arrival)
     /// This proposal was applied before; whoever waited for it has its answer from then.
     case duplicate
     indirect case refused(ExecutionRejection)
@@ -64,6 +66,8 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     case exhausted(String)
     case precondition(String)
     case exists(String)
+    /// The run is held, or an import has closed its namespace.
+    case unavailable(String)
     /// The workflow task of the run fails again and again.
     case notReady(String)
     /// The run is trying to end, or to complete a task at all, and takes no signal meanwhile.

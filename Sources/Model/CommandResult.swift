@@ -60,6 +60,8 @@ public enum CommandRejection: Error, Equatable, Sendable {
     case limitExceeded(Limit, value: Int, max: Int)
     /// The namespace has reached a quota, and starts no workflow.
     case quotaReached(String)
+    /// The workflow id has a held run, or an import has closed its namespace.
+    case unavailable(String)
     /// The origin is an earlier life of its node, or older than what is remembered of it.
     case superseded
     case invalid(String)
@@ -94,7 +96,7 @@ extension CommandRejection: CustomStringConvertible {
         case .timerNotDue(let fireAt): "the timer fires at \(fireAt) ms"
         case .limitExceeded(let limit, let value, let max): "\(value) \(limit.rawValue); at most \(max) are allowed"
         case .superseded: "the proposal is from an earlier life of its node, or too old"
-        case .invalid(let reason), .quotaReached(let reason): reason
+        case .invalid(let reason), .quotaReached(let reason), .unavailable(let reason): reason
         }
     }
 }

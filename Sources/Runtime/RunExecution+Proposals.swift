@@ -68,7 +68,8 @@ extension RunExecution {
         case .staleEpoch, .runEnded, .unknownRun, .runStalled:
             runtime.lost(self)
             return .settled
-        case .superseded, .quotaReached, .limitExceeded(.stateByteCount, _, _), .limitExceeded(.runningCount, _, _):
+        case .superseded, .quotaReached, .unavailable, .limitExceeded(.stateByteCount, _, _),
+            .limitExceeded(.runningCount, _, _):
             return .again
         case .positionConflict, .limitExceeded, .invalid, .alreadyExists, .alreadyEnded, .unknownTimer, .timerNotDue:
             guard isRunning else {

@@ -72,6 +72,10 @@ extension ExecutionCommand.BatchStep: AnyLevelCommand {
         guard let keeper = engine.components.lazy.compactMap({ $0 as? any JobKeeper }).first,
             keeper.isNext(step, in: engine.scope.number)
         else { throw .outdated }
+        if let reason = engine.obstacle(to: runTarget) {
+            keeper.didPutOff(step, reason: reason)
+            throw .exhausted(reason)
+        }
         var problem = step.problem.isEmpty ? nil : step.problem
         for command in step.commands.compactMap(ExecutionCommand.BatchStep.command) {
             do throws(ExecutionRejection) {

@@ -87,9 +87,10 @@ package final class RunCache {
     // MARK: - Changing
 
     /// - Parameter isNewest: no later run has its workflow id, and none has its request id.
-    func insert(_ run: Execution, isNewest: Bool) {
+    /// - Parameter isGone: entries no longer find the run, so an import may have brought its run id again.
+    func insert(_ run: Execution, isNewest: Bool, isGone: Bool = false) {
         byIndex[run.id.index] = run
-        name(run, .runID(UTF8Key(run.state.runID)))
+        if !isGone { name(run, .runID(UTF8Key(run.state.runID))) }
         if !absent.isEmpty { absent.remove(.index(run.id.index)) }
         if isNewest {
             name(run, run.newestName)

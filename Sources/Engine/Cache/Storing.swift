@@ -142,7 +142,7 @@ extension ExecutionMachine {
     private func take(_ run: Execution, isNewest: Bool) {
         run.namespace = namespaces[number: run.state.namespace]
         run.reduceParts((), Parts.Fetch())
-        cache.insert(run, isNewest: isNewest)
+        cache.insert(run, isNewest: isNewest, isGone: rules.readsStore && !exists(run, at: newestMilliseconds))
         noteDeadline(of: run)
     }
 

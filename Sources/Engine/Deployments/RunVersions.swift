@@ -237,6 +237,13 @@ package struct VersionPart: RunPart {
         if run.state.versioningBox != nil { recount(in: engine, &change) }
     }
 
+    /// An import replaces the state of the run. The next count has to find what the last one has added.
+    func passCounts(to next: inout ExecutionState) {
+        guard let current else { return }
+        if next.versioningBox == nil { next.versioning = RunVersioning() }
+        next.versioning?.busyVersions = current.busyVersions
+    }
+
     private func recount(in engine: ExecutionMachine, _ change: inout Change) {
         let (own, wereBusy) = (versionUse, countedBusyVersions)
         let busy = engine.rules.countsBusyVersions ? busyVersions(besides: own) : []

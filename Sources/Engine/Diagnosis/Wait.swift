@@ -10,11 +10,12 @@ package struct Wait: Sendable {
         case queuedOperation = 80, operationFails, operation
         case workflowPaused = 95
         case messageLimit = 150
+        case held = 180
 
         /// Whether runs that wait for this are stuck, or become so with time.
         package var mayBeStuck: Bool {
             rawValue <= Self.activityFails.rawValue || self == .queuedOperation || self == .operationFails
-                || self == .messageLimit
+                || self == .messageLimit || self == .held
         }
     }
 
@@ -64,6 +65,11 @@ extension Execution {
     package func wait(awaitedMessage: String?) -> Wait? {
         guard isRunning else { return nil }
         let queue = state.request.taskQueue.name
+        if let held = hold.current {
+            return Wait(
+                kind: .held, queue: queue, cause: "\(held.stage)", sinceMilliseconds: held.heldMilliseconds,
+                message: held.problem)
+        }
         if let pause = pause.current {
             return Wait(
                 kind: .workflowPaused, queue: queue, sinceMilliseconds: pause.milliseconds, message: pause.reason)

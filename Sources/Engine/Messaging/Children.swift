@@ -103,6 +103,18 @@ package struct ChildPart: RunPart {
                 workflowType: child.workflowType, header: child.header), &change)
     }
 
+    /// The child has begun on the source of an import.
+    func didFind(
+        _ runID: String, _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ initiatedID: Int64,
+        _ change: inout Change
+    ) {
+        didStart(runID, child, initiatedID, &change)
+        let execution = Temporal.WorkflowExecution(workflowID: child.workflowID, runID: runID)
+        run.outbox.sendFirst([.init(adopting: PendingChild(initiatedEventID: initiatedID, execution: execution))])
+        guard !run.isRunning, child.parentClosePolicy != .abandon else { return }
+        run.outbox.send(.parentClosed(.init(child: execution, policy: child.parentClosePolicy)))
+    }
+
     /// A child that is reset ends twice. Only the first end counts.
     func didEnd(_ end: EventAttributes, _ change: inout Change) {
         guard run.isRunning, let initiatedID = end.endedChild, childIndex(ofEvent: initiatedID) != nil,

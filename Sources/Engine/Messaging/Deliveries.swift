@@ -22,13 +22,13 @@ package struct Deliveries {
             if sender.namespace !== engine.scope { continue }
             // An entry begins one run at most, which is known by the entry's index.
             if case .startChild = message.content, engine.cache[change.index] != nil { continue }
-            if sender.state.outboxMilliseconds > change.now { continue }
+            if sender.state.outboxMilliseconds > change.now || sender.isHeld { continue }
             if engine.rules.readsStore, let content = message.content,
                 !sender.outbox.names(for: content).allSatisfy(change.receivers.contains)
             {
                 continue
             }
-            if mustWait(message, of: sender) {
+            if mustWait(message, of: sender) || waitsForRelease(message, of: sender) {
                 engine.update(sender, &change) { $0.outbox.postpone($1) }
                 continue
             }
@@ -88,6 +88,10 @@ package struct Deliveries {
         _ child: Temporal.StartChildWorkflowExecutionCommandAttributes, _ message: OutgoingMessage,
         for parent: Execution, _ change: inout Change
     ) {
+        if let runID = importedChild(child.workflowID, message, of: parent)?.state.firstRunID {
+            engine.update(parent, &change) { $0.children.didFind(runID, child, message.initiatedEventID, &$1) }
+            return
+        }
         guard parent.isRunning || child.parentClosePolicy == .abandon else { return }
         func refuse(_ cause: Temporal.StartChildWorkflowExecutionFailedCause) {
             report(

@@ -46,6 +46,12 @@ package struct OutboxPart: RunPart {
         invariant(byteCount >= 0, "each message was counted when it was sent")
     }
 
+    /// The run leaves unnoticed, but a borrowed slot has to return.
+    func keepOnlyLoans() {
+        run.state.outbox.removeAll { if case .loan = $0.content { false } else { true } }
+        measure()
+    }
+
     /// Undelivered messages of one run to others.
     static let outgoingCountMax = 2_000
 

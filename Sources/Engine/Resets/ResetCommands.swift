@@ -7,6 +7,8 @@ extension ExecutionCommand.Reset: AnyLevelCommand {
     func collectNeeds(
         in namespace: Namespace, of engine: ExecutionMachine, at milliseconds: Int64, _ needs: inout Needs
     ) {
+        // The entry is refused, and an import may replace the history while it is fetched.
+        if runTarget.name(in: namespace.number).flatMap(engine.cache.peek)?.isHeld == true { return }
         var histories: [LogIndex] = []
         engine.resets.readRuns(of: self, in: namespace) {
             engine.need($0, at: milliseconds, &needs)

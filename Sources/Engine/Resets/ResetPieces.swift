@@ -19,7 +19,7 @@ public struct StoredResetPiece: Equatable, Sendable {
     }
 }
 
-/// Histories that have come ahead of their resets, because they are too large for one log entry.
+/// Histories that have come ahead of their resets or imports, because they are too large for one log entry.
 public struct ResetPieces: Equatable {
     /// Histories that all resets in progress have read from disk. The largest history fits twice, so a reset can be
     /// repeated while its first pieces are still here.
@@ -45,15 +45,20 @@ public struct ResetPieces: Equatable {
     /// The forgotten runs of the reset: those that came in pieces, then those that came with it.
     mutating func takeRuns(of reset: ExecutionCommand.Reset) throws(ExecutionRejection) -> [ForgottenRun] {
         guard reset.pieceByteCount > 0 else { return reset.forgotten }
-        let own = all.filter { $0.runID == reset.runID }
-        all.removeAll { $0.runID == reset.runID }
+        let bytes = try take(reset.runID, byteCount: reset.pieceByteCount)
+        guard let whole = try? ForgottenRuns(stored: bytes) else { throw .outdated }
+        return whole.runs + reset.forgotten
+    }
+
+    /// Removes the pieces of a reset or an import, and joins them.
+    mutating func take(_ id: String, byteCount: UInt64) throws(ExecutionRejection) -> [UInt8] {
+        let own = all.filter { $0.runID == id }
+        all.removeAll { $0.runID == id }
         var bytes: [UInt8] = []
         bytes.reserveCapacity(own.byteCount)
         for piece in own { bytes += piece.content }
-        guard bytes.count == reset.pieceByteCount, let whole = try? ForgottenRuns(stored: bytes) else {
-            throw .outdated
-        }
-        return whole.runs + reset.forgotten
+        guard bytes.count == byteCount else { throw .outdated }
+        return bytes
     }
 
     /// From then on any command drops all pieces. Nil: there are none.

@@ -2,6 +2,7 @@
 extension Execution {
     /// The time at which the leader has to propose that the run advances.
     package var wakeMilliseconds: Int64? {
+        if isHeld { return nil }
         let next = reduceParts(isRunning ? nextDeadline : .max, Parts.BackgroundDeadline())
         return next == .max ? nil : next
     }

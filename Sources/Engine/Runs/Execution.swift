@@ -29,6 +29,8 @@ public final class Execution {
     var cached = RunCache.Entry()
     /// The last entry that has changed the run since it came into memory.
     var changedIndex: LogIndex = 0
+    /// Cached from the state of `hold`.
+    package internal(set) var isHeld = false
     /// Below level 7: entries no longer find the run.
     package internal(set) var isForgotten = false
     /// Nil outside a machine, and when the namespace has been deleted before the run was fetched.

@@ -65,6 +65,7 @@ extension Execution {
         visitor.visit(pause, &value)
         visitor.visit(trouble, &value)
         visitor.visit(reset, &value)
+        visitor.visit(hold, &value)
     }
 
     @inline(__always)

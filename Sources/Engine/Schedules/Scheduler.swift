@@ -11,7 +11,7 @@ package protocol Scheduler: AnyObject {
     ) throws(ExecutionRejection)
     /// The run has ended, and no other one continues it.
     func didEnd(_ run: Execution, at milliseconds: Int64)
-    /// A reset has made the run.
+    /// A reset has made the run, or an import has released it.
     func didResume(_ run: Execution, at milliseconds: Int64)
     func didDelete(_ namespace: Namespace)
 }

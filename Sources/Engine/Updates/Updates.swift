@@ -92,6 +92,16 @@ package struct UpdatePart: RunPart {
         return waiting.filter { $0.admittedEventID > 0 } + [suspect]
     }
 
+    /// Puts the waiting updates into the history, as a reset does. Precondition: no worker has the workflow task.
+    func recordAdmitted(_ change: inout Change) {
+        for (index, update) in all.enumerated() where update.phase == .admitted && update.admittedEventID == 0 {
+            let (eventID, request) = (run.history.nextEventID, update.request?.encoded() ?? [])
+            run.state.updates[index].admittedEventID = eventID
+            run.state.updates[index].isSuspect = false
+            run.record(.workflowExecutionUpdateAdmitted(request: request, origin: .reapply), &change)
+        }
+    }
+
     /// An update waits to be accepted.
     var areWaiting: Bool { all.contains { $0.phase == .admitted } }
 

@@ -61,6 +61,13 @@ extension WorkflowTaskPart {
         fail(task, .forceCloseCommand, failure, identity: task.identity, &change)
     }
 
+    /// Takes the task from its worker, because the run is about to be held.
+    func revoke(_ change: inout Change) {
+        guard let task = pending, task.isStarted else { return }
+        let failure = Temporal.Failure.ofRefusedTask("the workflow moves to another cluster").encoded()
+        fail(task, .forceCloseCommand, failure, identity: task.identity, &change)
+    }
+
     private func spoilTask(count: Int32, _ change: borrowing Change) {
         guard change.rules.protectsTasks, !change.injectedBugs.neverProtectsTasks else { return }
         run.state.spoiltTaskCount = min(run.state.spoiltTaskCount + count, Self.spoiltTaskCountMax)

@@ -122,7 +122,7 @@ struct BatchPlanner {
         let run = try search.database.number(
             sql: """
                 SELECT iif(superseded AND closed_index < \(start), 0, run) \(runs(of: id)) AND run < \(start)
-                ORDER BY closed_ms DESC, run DESC LIMIT 1
+                AND superseded < 2 ORDER BY closed_ms DESC, run DESC LIMIT 1
                 """)
         return run > 0 ? LogIndex(UInt64(run)) : nil
     }

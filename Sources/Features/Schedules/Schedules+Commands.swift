@@ -144,6 +144,7 @@ extension Schedules: Scheduler {
             Temporal.WorkflowExecution(workflowID: advance.workflowID), schedule.identity(in: namespace)
         )
         switch isNamed ? schedule.progress.operation : nil {
+        case .some where engine.isUnavailable(advance.workflowID): rests = true
         case .start(let place):
             let start = schedule.start(schedule.progress.buffer[place], definition, by: advance, in: namespace)
             let result = perform(.start(start))
@@ -206,7 +207,8 @@ extension Schedules: Scheduler {
     package func didResume(_ run: Execution, at milliseconds: Int64) {
         let chain = ScheduledRun(workflowID: run.request.workflowID, firstRunID: run.state.firstRunID)
         guard let id = run.request.scheduleID, var schedule = self[id, in: run.state.namespace],
-            schedule.progress.recent.contains(where: { $0.startWorkflowResult?.runID == chain.firstRunID })
+            run.hold.isImported
+                || schedule.progress.recent.contains(where: { $0.startWorkflowResult?.runID == chain.firstRunID })
         else { return }
         schedule.progress.note(.running, ofChain: chain.firstRunID)
         if schedule.progress.running == nil, schedule.progress.policies.overlapPolicy != .allowAll {

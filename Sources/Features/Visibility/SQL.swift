@@ -77,7 +77,8 @@ extension Term.Subject {
             return test.sql(
                 """
                 (r.status != 1 AND (r.status = 6 OR r.superseded OR EXISTS (SELECT 1 FROM run_states INDEXED BY states_by_workflow
-                WHERE namespace = r.namespace AND workflow_id = r.workflow_id AND closed_ms >= r.closed_ms AND run > r.run)))
+                WHERE namespace = r.namespace AND workflow_id = r.workflow_id AND closed_ms >= r.closed_ms AND run > r.run
+                AND superseded < 2)))
                 """)
         case .waits: return "r.status = 1"
         case .wait(let condition):

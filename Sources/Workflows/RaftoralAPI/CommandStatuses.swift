@@ -11,6 +11,7 @@ extension CommandRejection {
             case .runEnded, .runStalled, .staleEpoch, .positionConflict, .timerNotDue: .failedPrecondition
             case .limitExceeded(let limit, _, _): limit.isOfTheRequest ? .invalidArgument : .resourceExhausted
             case .quotaReached: .resourceExhausted
+            case .unavailable: .unavailable
             case .superseded: .aborted
             case .invalid: .invalidArgument
             }

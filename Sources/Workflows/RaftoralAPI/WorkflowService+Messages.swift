@@ -58,6 +58,7 @@ extension WorkflowService {
                 workflowExecution: run.execution, reason: reason, identity: "raftoral")
             dispatcher.propose(.terminate(request: command), in: namespace, by: call.principal) { result in
                 if case .failure(let failure) = result { return call.fail(failure) }
+                if case .success(.refused(.unavailable(let reason))) = result { return call.fail(.unavailable, reason) }
                 // The run may have ended otherwise meanwhile, or have continued as new.
                 runs.find(.index(run.id.index), in: namespace, for: call) { ended in
                     let goesOn =

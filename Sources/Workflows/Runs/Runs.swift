@@ -78,8 +78,11 @@ package final class Runs {
     package func find(
         _ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution) -> Void
     ) {
-        lookUp(name, in: namespace, for: call) { run in
+        lookUp(name, in: namespace, for: call) { [self] run in
             if let run { return body(run) }
+            if case .workflow(let id, _) = name, let scope = engine.namespaces[namespace], scope.isClosed {
+                return call.fail(.unavailable, scope.closedRefusal(of: id))
+            }
             let id = if case .workflow(let id, _) = name { id } else { "" }
             call.fail(.notFound, "workflow not found for ID: \(id)")
         }

@@ -33,7 +33,7 @@ package struct RunReader {
                     """
                     SELECT run, superseded FROM run_states WHERE run = (SELECT max(run) FROM (
                     SELECT run FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ?
-                    ORDER BY closed_ms DESC, run DESC LIMIT 100))
+                    AND superseded < 2 ORDER BY closed_ms DESC, run DESC LIMIT 100))
                     """, [.int(namespace), .text(id.text)]
                 )
             }

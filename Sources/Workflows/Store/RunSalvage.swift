@@ -28,8 +28,10 @@ struct RunSalvage {
                         continue
                     }
                     try writer.write(run.takeUnstored(isRemembered: isRemembered))
-                    if try source.number("SELECT superseded FROM run_states WHERE run = ?", .number(index)) == 1 {
-                        try target.execute("UPDATE run_states SET superseded = 1 WHERE run = ?", .number(index))
+                    let mark = try source.number("SELECT superseded FROM run_states WHERE run = ?", .number(index))
+                    if mark > 0 {
+                        try target.execute(
+                            "UPDATE run_states SET superseded = ? WHERE run = ?", .integer(mark), .number(index))
                     }
                 }
             }
@@ -48,7 +50,7 @@ struct RunSalvage {
         try write { _ throws(StorageError) in
             for name in names {
                 try target.execute(
-                    "UPDATE run_states SET superseded = 1 WHERE namespace = ? AND workflow_id = ? AND run < ? AND status != 1",
+                    "UPDATE run_states SET superseded = max(1, superseded) WHERE namespace = ? AND workflow_id = ? AND run < ? AND status != 1",
                     name)
             }
         }
@@ -99,6 +101,8 @@ struct RunSalvage {
 
     /// A child is lost unless it runs, or has messages to deliver. A parent that has already got the end ignores a second one.
     private func reportLostChildren(of run: Execution, in namespace: String) throws(StorageError) -> Bool {
+        // The children of a held run may not have arrived, or may have ended on the source.
+        if run.isHeld { return false }
         var hasChanged = false
         for child in run.children.open where !child.execution.runID.isEmpty {
             let activeCount = try target.number(

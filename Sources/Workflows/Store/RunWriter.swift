@@ -43,6 +43,8 @@ package struct RunWriter {
             guard let bytes = try database.first("SELECT state FROM run_states WHERE run = ?", [index], { $0.bytes(0) })
             else { return }
             old = (try? ExecutionState(stored: bytes)) ?? state
+        } else if state.isImported {
+            old = try removeEarlierRead(of: state, index)
         }
         let isActive = state.status == .running || state.hasWorkAfterEnd
         let run = isActive ? view(of: state, stored) : nil
@@ -55,6 +57,7 @@ package struct RunWriter {
             if let old { count(old, -1) }
             count(state, 1)
             if state.status != .running, state.kind == .workflow { ends.add(state) }
+            if state.isImported, !state.isBackdated { try backdateRuns(endedAfter: state, index) }
         }
         try waits.write(run, at: index, awaitedMessage: stored.awaitedMessage, wasRunning: former != nil, in: database)
         try Notice.write(stored, after: old, limits, in: database)
@@ -83,6 +86,29 @@ package struct RunWriter {
         if state.isDeleted, !isActive { return try delete(stored.index) }
         try write(stored.events, of: index)
         for other in indexes { try other.update(stored.index, from: old, to: state, in: database) }
+    }
+
+    /// An import may replace the history of a held run. Returns the stored state, if there is one.
+    private mutating func removeEarlierRead(of state: ExecutionState, _ run: StateValue) throws(StorageError)
+        -> ExecutionState?
+    {
+        let sql = "SELECT state, history_bytes FROM run_states WHERE run = ?"
+        guard let (bytes, byteCount) = try database.first(sql, [run], { ($0.bytes(0), $0.integer(1)) }) else {
+            return nil
+        }
+        try database.execute("DELETE FROM run_events WHERE run = ?", run)
+        usage.add(-byteCount, to: state.namespace)
+        freedByteCounts[state.namespace, default: 0] += byteCount
+        return (try? ExecutionState(stored: bytes)) ?? state
+    }
+
+    /// The search for the newest run of an id relies on later runs ending later. So it skips those for which an import breaks that.
+    private func backdateRuns(endedAfter state: ExecutionState, _ run: StateValue) throws(StorageError) {
+        try database.execute(
+            """
+            UPDATE run_states INDEXED BY states_by_workflow SET superseded = 2
+            WHERE namespace = ? AND workflow_id = ? AND closed_ms > ? AND run < ?
+            """, .int(state.section), .text(state.request.workflowID), .integer(state.listedEndMilliseconds), run)
     }
 
     private static let changingColumns = """
@@ -119,7 +145,7 @@ package struct RunWriter {
             .text(state.request.workflowType.name), .text(queue), .integer(state.startedMilliseconds),
             .integer(state.executionMilliseconds), text(state.parent?.execution.workflowID),
             text(state.parent?.execution.runID), text(root?.workflowID), text(root?.runID), text(state.ownRequestID),
-            .integer(0),
+            .integer(state.isBackdated ? 2 : 0),
         ]
     }
 
@@ -247,12 +273,12 @@ package struct RunWriter {
     private mutating func delete(_ run: LogIndex) throws(StorageError) {
         let index = StateValue.index(run)
         let row = try database.first(
-            "SELECT namespace, type, status, workflow_id, closed_ms, history_bytes FROM run_states WHERE run = ?",
+            "SELECT namespace, type, status, workflow_id, closed_ms, history_bytes, superseded FROM run_states WHERE run = ?",
             [index]
         ) {
             (
                 counted: Counted(namespace: $0.integer(0), type: UTF8Key($0.text(1)), status: $0.integer(2)),
-                id: $0.text(3), end: $0.integer(4), byteCount: $0.integer(5)
+                id: $0.text(3), end: $0.integer(4), byteCount: $0.integer(5), mark: $0.integer(6)
             )
         }
         guard let row else { return }
@@ -264,8 +290,9 @@ package struct RunWriter {
         try database.execute(
             """
             UPDATE run_states SET superseded = 1 WHERE run = (SELECT run FROM run_states INDEXED BY states_by_workflow
-            WHERE namespace = ?1 AND workflow_id = ?2 AND closed_ms <= ?3 AND run < ?4 ORDER BY closed_ms DESC, run DESC LIMIT 1)
-            """, .integer(row.counted.namespace), .text(row.id), .integer(row.end), index)
+            WHERE namespace = ?1 AND workflow_id = ?2 AND closed_ms <= ?3 AND run < ?4 AND superseded < 2 AND ?5 < 2
+            ORDER BY closed_ms DESC, run DESC LIMIT 1)
+            """, .integer(row.counted.namespace), .text(row.id), .integer(row.end), index, .integer(row.mark))
         for other in indexes { try other.remove(run, in: database) }
         counts[row.counted, default: 0] -= 1
         let namespace = RunSection(clamping: row.counted.namespace).namespace

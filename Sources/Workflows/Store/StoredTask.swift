@@ -199,7 +199,7 @@ extension Execution {
 
     /// Nil unless it waits for a worker.
     var waitingWorkflowTask: StoredTask? {
-        guard let task = workflowTask.pending, !task.isStarted else { return nil }
+        guard let task = workflowTask.pending, !task.isStarted, !isHeld else { return nil }
         return StoredTask(
             queue: workflowQueue,
             position: .init(
@@ -208,7 +208,7 @@ extension Execution {
     }
 
     func waitingTask(_ activity: PendingActivity) -> StoredTask? {
-        guard activity.isWaiting, !version.isMoving else { return nil }
+        guard activity.isWaiting, !version.isMoving, !isHeld else { return nil }
         return StoredTask(
             queue: TaskQueueKey(state.namespace, name: activity.attributes.taskQueue.name, kind: .activity),
             position: .init(
@@ -238,7 +238,7 @@ extension Execution {
     }
 
     var taskRows: [TaskRow] {
-        guard workflowTask.phase != .idle || !activities.isEmpty || waitsForLimit else { return [] }
+        guard !isHeld, workflowTask.phase != .idle || !activities.isEmpty || waitsForLimit else { return [] }
         var rows = ([waitingWorkflowTask, waitingAdmission] + activities.open.map(waitingTask)).compactMap {
             $0.map(TaskRow.init)
         }

@@ -103,7 +103,9 @@ final class PendingQueries {
     func dispatch(_ number: UInt64, mayStick: Bool = true) {
         guard let query = queries[number], !query.isOut else { return }
         let run = run(of: query)
-        if run.isPaused {
+        if run.isHeld {
+            remove(number)?.call.fail(.unavailable, run.hold.refusal)
+        } else if run.isPaused {
             remove(number)?.call.respond(run.queryRejection(.paused))
         } else if let reason = obstacle(to: query, run) {
             if let call = remove(number)?.call { ExecutionRejection.notReady(reason).fail(call) }

@@ -1,0 +1,127 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralTemporalMessages
+
+extension Execution { package var hold: HoldPart { HoldPart(run: self) } }
+
+/// A held run is on its way between two clusters. It keeps its tasks, deadlines and messages, but none of them takes effect.
+/// - State: `transfer`.
+package struct HoldPart: RunPart {
+    package let run: Execution
+
+    package var current: RunTransfer? { run.isHeld ? run.state.transfer : nil }
+    package var isImported: Bool { run.state.transfer?.isImported == true }
+    var byteCount: Int { current.map { 200 + $0.problem.utf8.count + $0.sourceDescription.count } ?? 0 }
+
+    /// Whether an import may still replace the run by a later read.
+    var isProvisional: Bool { current.map { !$0.isFinal && $0.stage != .exported } ?? false }
+
+    func didLoad() { run.isHeld = run.state.transfer.map { $0.stage != .free } ?? false }
+    func didClose(_: borrowing Change) { if run.isHeld { clear() } }
+
+    private func clear() {
+        (run.state.transfer, run.isHeld) = (isImported ? RunTransfer(isImported: true) : nil, false)
+    }
+
+    /// First puts all that the run has acknowledged into its history, because an export has nothing else.
+    func begin(for holder: String, _ change: inout Change) {
+        run.workflowTask.revoke(&change)
+        run.updates.recordAdmitted(&change)
+        run.slot.endWait()
+        for activity in run.activities.open { run.activities.withdraw(activity) }
+        if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskWithdrawn(run.id.index)) }
+        run.state.transfer = RunTransfer(
+            stage: .exported, holder: holder, heldMilliseconds: change.now, isImported: isImported)
+        run.isHeld = true
+    }
+
+    func release(_ change: inout Change) {
+        clear()
+        if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
+        run.activities.requeue(&change)
+    }
+
+    /// The messages by which an imported run finds its children. Each links a running child, or brings the end of an ended one.
+    var adoptions: [OutgoingMessage] {
+        run.children.open.filter { !$0.execution.runID.isEmpty }.map(OutgoingMessage.init(adopting:))
+    }
+
+    package var refusal: String {
+        "workflow '\(run.request.workflowID)' is held "
+            + (current?.stage == .exported
+                ? "for a move to another cluster: call that cluster" : "by an import: try again after its release")
+    }
+}
+
+extension OutgoingMessage {
+    init(adopting child: PendingChild) {
+        self.init(content: .adoption(.init(child: child, runID: child.execution.runID)))
+    }
+}
+
+extension ExecutionState {
+    /// Nil unless the run is held.
+    package var hold: RunTransfer? { transfer.flatMap { $0.stage == .free ? nil : $0 } }
+    @inline(__always) package var isImported: Bool { transfer?.isImported == true }
+    @inline(__always) package var isBackdated: Bool { transfer?.isBackdated == true }
+}
+
+extension Namespace {
+    /// While this holds, a workflow that does not run here may still run on the source of an import.
+    package var isClosed: Bool { record.journal.map { $0.closesNamespace && $0.holdsRuns } ?? false }
+
+    package func closedRefusal(of workflowID: String) -> String {
+        "namespace '\(name)' is being imported, and workflow '\(workflowID)' does not run here yet: "
+            + "try again after the import"
+    }
+}
+
+extension ExecutionMachine {
+    /// Why no command may act on the target now. This is the one place that decides it.
+    func obstacle(to target: Target) -> String? {
+        guard rules.readsStore else { return nil }
+        let run = target.name(in: scope.number).flatMap(lookUp).flatMap { $0.namespace === scope ? $0 : nil }
+        if let run, run.isHeld { return run.hold.refusal }
+        guard scope.isClosed, run?.isRunning != true, case .workflow(let id, _) = target else { return nil }
+        return scope.closedRefusal(of: id)
+    }
+
+    /// For the workflow that the entry names.
+    package func isUnavailable(_ workflowID: String) -> Bool {
+        obstacle(to: .workflow(id: workflowID, runID: "")) != nil
+    }
+
+    func requireAvailability(for command: ExecutionCommand) throws(ExecutionRejection) {
+        switch command {
+        case .importRun, .markRun, .holdRun, .releaseRun, .discardRun: return
+        // Jobs and schedules ask for themselves, and wait. The count of a new limit has to pass each run.
+        case .batchStep, .advanceSchedule, .admit: return
+        default: if let reason = obstacle(to: command.runTarget) { throw .unavailable(reason) }
+        }
+    }
+}
+
+extension Deliveries {
+    /// Whether the receiver of the message is held, or may yet be imported.
+    func waitsForRelease(_ message: OutgoingMessage, of sender: Execution) -> Bool {
+        guard engine.rules.readsStore, let content = message.content else { return false }
+        let receivers = sender.outbox.names(for: content).compactMap(engine.lookUp)
+        switch content {
+        case .adoption: return receivers.contains { $0.hold.isProvisional }
+        case .startChild(let child):
+            if importedChild(child.workflowID, message, of: sender) != nil { return false }
+        case .signal, .cancel: if engine.scope.isClosed, !receivers.contains(where: \.isRunning) { return true }
+        default: break
+        }
+        return receivers.contains { $0.isHeld }
+    }
+
+    /// The newest run of a child that the source has started, although the parent's history does not say so.
+    func importedChild(_ workflowID: String, _ message: OutgoingMessage, of parent: Execution) -> Execution? {
+        guard parent.hold.isImported, let child = engine.lookUp(workflowID: workflowID),
+            let link = child.state.parent, link.execution.runID == parent.state.runID,
+            link.initiatedEventID == message.initiatedEventID
+        else { return nil }
+        return child
+    }
+}

@@ -28,7 +28,7 @@ let imports: KeyValuePairs = [
     "Audit": "Transport Protobuf Messages Access ProtoJSON Router Cluster Reactor Logging",
     "Model": "Messages",
     "Runtime": "Messages Model DequeModule FoundationEssentials Synchronization",
-    "Engine": "Protobuf Messages TemporalMessages EngineMessages Model DequeModule HeapModule",
+    "Engine": "Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model DequeModule HeapModule",
     "Workflows":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Model Runtime Engine Router Cluster CRequestCheck Logging DequeModule",
     "Features":

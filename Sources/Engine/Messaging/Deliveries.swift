@@ -132,7 +132,7 @@ package struct Deliveries {
                 $0.requestCancel(.init(identity: ExecutionMachine.identity), &$1, from: parent.execution)
             }
         } else {
-            engine.update(child, &change) { $0.terminate(because: "by parent close policy", &$1) }
+            engine.update(child, &change) { $0.terminate(because: ParentClosed.reason, &$1) }
         }
     }
 
@@ -213,4 +213,9 @@ package struct Deliveries {
         guard sender.isRunning else { return }
         engine.update(sender, &change) { $0.record(event, &$1) }
     }
+}
+
+extension ParentClosed {
+    /// The reason of the child's termination, as Temporal's server writes it.
+    static let reason = "by parent close policy"
 }

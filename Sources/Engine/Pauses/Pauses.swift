@@ -23,19 +23,15 @@ package struct PausePart: RunPart {
         try requireWorker()
         if run.state.pauses.contains(where: { request.requestID.repeats($0.requestID) }) { return .done }
         guard !run.isPaused else { throw .precondition("workflow is already paused.") }
-        if run.state.pauses.count == Self.rememberedPauseCountMax { run.state.pauses.removeFirst() }
-        run.state.pauses.append(
-            WorkflowPause(
-                milliseconds: change.now, identity: request.identity, reason: request.reason,
-                requestID: request.requestID))
+        let event = EventAttributes.workflowExecutionPausedEventAttributes(
+            .init(identity: request.identity, reason: request.reason, requestID: request.requestID))
+        follow(event, at: change.now)
         // A paused run would take a slot of its limit without using it.
         run.slot.endWait()
         run.workflowTask.withhold(&change)
         if !change.injectedBugs.ignoresPauses { run.activities.hold() }
         // While a worker has the task, the event is buffered. So that task cannot end the run, or continue it as new.
-        let event = Temporal.WorkflowExecutionPausedEventAttributes(
-            identity: request.identity, reason: request.reason, requestID: request.requestID)
-        run.record(.workflowExecutionPausedEventAttributes(event), needsWorker: false, &change)
+        run.record(event, needsWorker: false, &change)
         return .done
     }
 
@@ -44,14 +40,27 @@ package struct PausePart: RunPart {
     ) throws(ExecutionRejection) -> ExecutionResult {
         try requireWorker()
         if run.state.pauses.contains(where: { request.requestID.repeats($0.unpauseRequestID) }) { return .done }
-        guard let pause = current else { throw .precondition("workflow is not paused.") }
-        run.state.pauses[run.state.pauses.count - 1] = WorkflowPause(
-            requestID: pause.requestID, isOver: true, unpauseRequestID: request.requestID)
-        let event = Temporal.WorkflowExecutionUnpausedEventAttributes(
-            identity: request.identity, reason: request.reason, requestID: request.requestID)
-        run.record(.workflowExecutionUnpausedEventAttributes(event), &change)
+        guard run.isPaused else { throw .precondition("workflow is not paused.") }
+        let event = EventAttributes.workflowExecutionUnpausedEventAttributes(
+            .init(identity: request.identity, reason: request.reason, requestID: request.requestID))
+        follow(event, at: change.now)
+        run.record(event, &change)
         run.activities.release(&change)
         return .done
+    }
+
+    /// Takes note of an event that pauses or unpauses the run, and ignores any other.
+    func follow(_ event: EventAttributes, at milliseconds: Int64) {
+        if case .workflowExecutionPausedEventAttributes(let pause) = event {
+            if run.state.pauses.count == Self.rememberedPauseCountMax { run.state.pauses.removeFirst() }
+            run.state.pauses.append(
+                WorkflowPause(
+                    milliseconds: milliseconds, identity: pause.identity, reason: pause.reason,
+                    requestID: pause.requestID))
+        } else if case .workflowExecutionUnpausedEventAttributes(let end) = event, let pause = current {
+            run.state.pauses[run.state.pauses.count - 1] = WorkflowPause(
+                requestID: pause.requestID, isOver: true, unpauseRequestID: end.requestID)
+        }
     }
 
     private func requireWorker() throws(ExecutionRejection) {

@@ -315,7 +315,7 @@ package struct ResetPart: RunPart {
     }
 
     /// Reset points that a run keeps. The oldest is dropped first.
-    private static var resetPointCountMax: Int { 20 }
+    static var resetPointCountMax: Int { 20 }
 }
 
 extension EventAttributes {

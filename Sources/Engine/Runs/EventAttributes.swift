@@ -67,3 +67,15 @@ extension EventAttributes {
         }
     }
 }
+
+extension Temporal.EventType {
+    /// SDKs that do not know such an event pass over it.
+    @inline(__always)
+    var mayBeIgnored: Bool {
+        switch self {
+        case .nexusOperationCancelRequestCompleted, .nexusOperationCancelRequestFailed: true
+        case .workflowExecutionOptionsUpdated, .workflowExecutionPaused, .workflowExecutionUnpaused: true
+        default: false
+        }
+    }
+}

@@ -192,13 +192,7 @@ public final class Execution {
         var event = Temporal.HistoryEvent(
             eventID: history.nextEventID, eventTime: .init(milliseconds: milliseconds), eventType: attributes.eventType,
             userMetadata: userMetadata, links: links, principal: principal, attributes: attributes)
-        // SDKs that do not know the event pass over it.
-        switch event.eventType {
-        case .nexusOperationCancelRequestCompleted, .nexusOperationCancelRequestFailed: event.workerMayIgnore = true
-        case .workflowExecutionOptionsUpdated, .workflowExecutionPaused, .workflowExecutionUnpaused:
-            event.workerMayIgnore = true
-        default: break
-        }
+        event.workerMayIgnore = event.eventType.mayBeIgnored
         event.taskID = Int64(index.rawValue)
         history.append(event)
         if isSwiftWorkflow { swift.follow(event) }

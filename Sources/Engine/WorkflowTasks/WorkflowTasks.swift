@@ -85,6 +85,13 @@ package struct WorkflowTaskPart: RunPart {
         change.effects.append(.workflowTaskQueued(run.id.index))
     }
 
+    /// Gives an imported run its task. No worker has that run in its cache.
+    func restore(scheduledEventID: Int64, isStored: Bool, at milliseconds: Int64) {
+        run.state.workflowTask = PendingWorkflowTask(
+            scheduledEventID: scheduledEventID, isTransient: !isStored, attempt: 1, scheduledMilliseconds: milliseconds,
+            originalScheduledMilliseconds: milliseconds, taskQueue: .normal(run.request.taskQueue.name))
+    }
+
     private func scheduled(_ task: PendingWorkflowTask) -> EventAttributes {
         .workflowTaskScheduled(
             taskQueue: task.taskQueue, startToCloseTimeout: .init(milliseconds: timeout), attempt: task.attempt)

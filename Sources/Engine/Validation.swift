@@ -7,7 +7,7 @@ public enum Validation {
     /// An input, a result, a failure or a memo of Temporal's API, unless its namespace has another limit.
     public static let payloadByteCountMax = 2 << 20
     /// An id, a type, or the name of a queue, a signal or a marker.
-    static let nameByteCountMax = 1_000
+    package static let nameByteCountMax = 1_000
     /// All payloads in one answer. The rest of gRPC's 4 MiB is for its other fields.
     public static let answerByteCountMax = (4 << 20) - (64 << 10)
     /// All payloads in one event, so that a page or a task with only that event can be sent.

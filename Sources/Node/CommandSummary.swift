@@ -96,6 +96,7 @@ package struct CommandSummary {
         case .createSchedule(let command): concerns(command.scheduleID)
         case .updateSchedule(let command): concerns(command.scheduleID)
         case .patchSchedule(let command): concerns(command.scheduleID)
+        case .importSchedule(let command): concerns(command.scheduleID)
         case .advanceSchedule(let command): concerns(command.scheduleID)
         case .configureQueue(let command): concerns(command.request.taskQueue)
         case .endBatch(let command): concerns(command.jobID)

@@ -95,7 +95,7 @@ extension ExecutionMachine {
         switch command {
         case .importRun, .markRun, .holdRun, .releaseRun, .discardRun: return
         // Jobs and schedules ask for themselves, and wait. The count of a new limit has to pass each run.
-        case .batchStep, .advanceSchedule, .admit: return
+        case .batchStep, .advanceSchedule, .importSchedule, .admit: return
         default: if let reason = obstacle(to: command.runTarget) { throw .unavailable(reason) }
         }
     }

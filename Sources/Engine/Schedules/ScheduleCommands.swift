@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 
 extension ExecutionCommand.CreateSchedule: SchedulerCommand, RunlessCommand {
@@ -20,6 +21,15 @@ extension ExecutionCommand.DeleteSchedule: SchedulerCommand, RunlessCommand {
 extension ExecutionCommand.AdvanceSchedule: SchedulerCommand {
     var command: ExecutionCommand { .advanceSchedule(self) }
     var runTarget: Target { workflowID.isEmpty ? .none : .workflow(id: workflowID, runID: "") }
+}
+
+extension ExecutionCommand.ImportSchedule: SchedulerCommand {
+    static var requiredLevel: UInt32 { Version.correctionsLevel }
+    var command: ExecutionCommand { .importSchedule(self) }
+    var runTarget: Target {
+        guard let running else { return .none }
+        return .workflow(id: running.workflowID, runID: "")
+    }
 }
 
 extension ExecutionCommand.TimeZone: SchedulerCommand, RunlessCommand {

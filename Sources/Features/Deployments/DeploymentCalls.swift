@@ -1,5 +1,6 @@
 import RaftoralEngine
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralRouter
@@ -21,6 +22,7 @@ struct DeploymentCalls {
         router.serve(setRamping)
         router.serve(setManager)
         router.serve(createVersion)
+        router.serve(importQueue)
         router.serve(describeVersion)
         router.serve(deleteVersion)
         router.serve(updateMetadata)
@@ -173,6 +175,16 @@ struct DeploymentCalls {
     func createVersion(_ call: any ServiceCall, _ request: Temporal.CreateWorkerDeploymentVersionRequest) {
         guard call.accept(unless: Validation.version(request.deploymentVersion)) else { return }
         execute(.createVersion(request), in: request.namespaceName, for: call)
+    }
+
+    func importQueue(_ call: any ServiceCall, _ request: ImportVersionQueueRequest) {
+        let queue = VersionQueue(name: request.taskQueue, type: .init(rawValue: request.taskQueueType))
+        guard (1...Validation.nameByteCountMax).contains(queue.name.utf8.count),
+            [.workflow, .activity, .nexus].contains(queue.type)
+        else { return call.fail(.invalidArgument, "the task queue lacks a type or a name, or its name is too long") }
+        let named = Temporal.WorkerDeploymentVersion(buildID: request.buildID, deploymentName: request.deploymentName)
+        guard let version = call.version(named, or: "") else { return }
+        execute(.join(JoinVersion(version: version.text, queue: queue)), in: request.namespaceName, for: call)
     }
 
     func describeVersion(_ call: any ServiceCall, _ request: Temporal.DescribeWorkerDeploymentVersionRequest) {

@@ -27,6 +27,8 @@ struct ScheduleCalls {
         router.serve(listScheduleMatchingTimes)
         router.serve(listSchedules)
         router.serve(countSchedules)
+        router.serve(checkSchedule)
+        router.serve(importSchedule)
     }
 
     /// About the cluster's time, on any node.
@@ -131,7 +133,7 @@ struct ScheduleCalls {
     }
 
     /// Returns what is wrong with the action.
-    private func prepare(
+    func prepare(
         _ definition: inout ScheduleDefinition, _ policies: Temporal.SchedulePolicies, _ limits: RunLimits
     ) -> String? {
         let action = definition.action

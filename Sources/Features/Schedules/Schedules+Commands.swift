@@ -22,6 +22,7 @@ extension Schedules: Scheduler {
             try schedule.progress.apply(patch.patch, at: entry.milliseconds, &times, capacity: bufferCapacity)
             schedule.progress.settle(at: entry.milliseconds, rules)
             save(schedule, takenCount: times.takenCount)
+        case .importSchedule(let moved): try apply(moved, entry, engine)
         case .deleteSchedule(let deletion): remove(try find(deletion.scheduleID, entry))
         case .advanceSchedule(let advance): try apply(advance, entry, engine, perform)
         case .timeZone(let zone): try learn(zone.rules, at: entry.milliseconds, engine)
@@ -29,7 +30,7 @@ extension Schedules: Scheduler {
         }
     }
 
-    private func find(_ id: String, _ entry: ScheduleEntry) throws(ExecutionRejection) -> Schedule {
+    func find(_ id: String, _ entry: ScheduleEntry) throws(ExecutionRejection) -> Schedule {
         guard let schedule = self[id, in: entry.namespace.number] else { throw .notFound(Self.absence(of: id)) }
         return schedule
     }
@@ -115,7 +116,7 @@ extension Schedules: Scheduler {
         return typed
     }
 
-    private func requireRoom(for added: Int) throws(ExecutionRejection) {
+    func requireRoom(for added: Int) throws(ExecutionRejection) {
         guard added > 0, byteCount + added > byteCountLimit else { return }
         throw .precondition(
             "\(count) schedules take \(byteCount) bytes, and may take \(byteCountLimit): delete some, or shorten their inputs"

@@ -98,6 +98,10 @@ package final class Schedules: Feature {
         watchers.isEmpty ? nil : watchers[run.state.firstRunID].flatMap { self[$0] }
     }
 
+    func isWatched(_ firstRunID: String, byOtherThan schedule: Schedule) -> Bool {
+        watchers[firstRunID].map { $0 != schedule.number } ?? false
+    }
+
     /// What grows on its own may exceed the limit by a quarter. Then a schedule keeps one waiting and one recent action, and no
     /// result.
     var isOverfull: Bool { byteCount > byteCountLimit + byteCountLimit / 4 }
@@ -123,6 +127,13 @@ package final class Schedules: Feature {
         var schedule = schedule
         if engine?.injectedBugs.forgetsSkippedTimes == true { schedule.progress.skippedCount = 0 }
         index(old, as: schedule)
+    }
+
+    /// The metrics do not count what the schedule has done on another cluster.
+    func saveImported(_ schedule: Schedule, takenCount: Int64) {
+        let before = totals
+        save(schedule, .outcome, takenCount: takenCount)
+        totals = before
     }
 
     func remove(_ schedule: Schedule) {

@@ -1,8 +1,9 @@
+import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// A schedule names noon of a distant day in a time zone. While its first run is open, an operator triggers it once more, with one of
-/// the overlap policies.
+/// the overlap policies. Before that, a copy takes over from the schedule, as in an import.
 enum OverlapScenario {
     static let rule = "a schedule keeps its time zone and its overlap policy"
 
@@ -25,15 +26,32 @@ enum OverlapScenario {
             (.cancelOther, .canceled, 2), (.terminateOther, .terminated, 2),
         ]
 
+    private static func replaceByCopy(_ schedule: Temporal.Schedule, _ script: Script) {
+        var (original, paused) = (Temporal.DescribeScheduleResponse(), schedule)
+        paused.state = .init(paused: true)
+        script.call(Temporal.DescribeScheduleRequest(scheduleID: script.name)) { original = $0 }
+        script.call(Temporal.DeleteScheduleRequest(scheduleID: script.name), repeated: .notFound)
+        script.call(
+            Temporal.CreateScheduleRequest(scheduleID: script.name + "-copy", schedule: paused, requestID: "copy")
+        ) {
+            original.conflictToken = $0.conflictToken
+        }
+        script.call(
+            ImportScheduleRequest(scheduleID: script.name + "-copy", description: original.encoded()),
+            repeated: .failedPrecondition)
+    }
+
     static func write(_ script: Script) {
         let name = script.name
         guard let (policy, status, startedCount) = script.client.random.pick(outcomes) else { return }
-        let describe = Temporal.DescribeScheduleRequest(scheduleID: name)
+        var describe = Temporal.DescribeScheduleRequest(scheduleID: name)
         var ids: [String] = []
         func trigger(_ number: Int64) -> Temporal.PatchScheduleRequest {
             // Each has another time, and so another workflow id.
             let trigger = Temporal.TriggerImmediatelyRequest(scheduledTime: .init(seconds: 1_000_000_000 + number))
-            return .init(scheduleID: name, patch: .init(triggerImmediately: trigger), requestID: "trigger-\(number)")
+            return .init(
+                scheduleID: describe.scheduleID, patch: .init(triggerImmediately: trigger),
+                requestID: "trigger-\(number)")
         }
         func waitForActions(started: Int64, skipped: Int64 = 0, waiting: Int64 = 0) {
             script.wait(
@@ -62,6 +80,8 @@ enum OverlapScenario {
         }
         script.call(trigger(1))
         waitForActions(started: 1)
+        replaceByCopy(schedule, script)
+        script.run { describe.scheduleID += "-copy" }
         script.call(trigger(2))
         let isBuffered = policy == .bufferOne || policy == .bufferAll
         waitForActions(started: startedCount, skipped: policy == .skip ? 1 : 0, waiting: isBuffered ? 1 : 0)
@@ -71,6 +91,6 @@ enum OverlapScenario {
         script.terminate(ids[0])
         if isBuffered { waitForActions(started: 2) }
         script.terminate(ids[ids.count - 1])
-        script.call(Temporal.DeleteScheduleRequest(scheduleID: name), repeated: .notFound)
+        script.call(Temporal.DeleteScheduleRequest(scheduleID: describe.scheduleID), repeated: .notFound)
     }
 }

@@ -49,6 +49,15 @@ package struct TransferContext {
         _ = try await map(items, width: width, body)
     }
 
+    func each<Item>(_ items: [Item], showing step: String, _ body: @escaping (Item) async throws -> Void) async throws {
+        var doneCount = 0
+        try await self.each(items) {
+            try await body($0)
+            doneCount += 1
+            reporter.progress(step, done: doneCount, of: items.count)
+        }
+    }
+
     /// Each of `width` tasks repeats `step` until it returns false. After an error no step begins, and the first error is thrown
     /// when the steps under way have ended.
     package func repeatConcurrently(width: Int, _ step: @escaping () async throws -> Bool) async throws {

@@ -18,15 +18,16 @@ struct SettingsEnvironment {
     /// Scripts have variables of their own with this prefix, so some of these name no flag.
     var settings: [Setting] {
         let all = variables.keys.sorted().filter { $0.hasPrefix(Self.prefix) && $0 != "RAFTORAL_CONFIG" }
-        let settings = all.filter { $0 != "RAFTORAL_TOKEN" }.map { variable in
+        // A variable that holds a secret takes the place of its file.
+        let secrets = ["RAFTORAL_TOKEN": "token-file", SourceOptions.keyVariable: "from-api-key-file"]
+        let settings = all.filter { secrets[$0] == nil }.map { variable in
             let name = Setting.name(variable.dropFirst(Self.prefix.count))
             let scope = Setting.Scope.allCases.first { name.hasPrefix($0.rawValue + "-") }
             return Setting(
                 name: scope.map { String(name.dropFirst($0.rawValue.count + 1)) } ?? name,
                 values: [variables[variable] ?? ""], scope: scope, source: variable)
         }
-        guard variables["RAFTORAL_TOKEN"] != nil else { return settings }
-        return settings + [Setting(name: "token-file", values: [], source: "RAFTORAL_TOKEN")]
+        return settings + all.compactMap { name in secrets[name].map { Setting(name: $0, values: [], source: name) } }
     }
 
     static func variable(_ name: String, scope: Setting.Scope?) -> String {

@@ -70,3 +70,20 @@ extension NamespaceClient {
                 identity: TemporalSource.identity), tolerating: [.notFound])
     }
 }
+
+extension NamespaceClient {
+    /// Returns no events if there is no such run.
+    func events(of run: Temporal.WorkflowExecution) async throws -> [Temporal.HistoryEvent] {
+        let bytes = try await history(workflowID: run.workflowID, runID: run.runID) ?? []
+        return try NumberedFields(bytes[...]).all(HistoryField.events).map {
+            try Temporal.HistoryEvent(decoding: Array($0))
+        }
+    }
+}
+
+extension [Temporal.HistoryEvent] {
+    var start: Temporal.WorkflowExecutionStartedEventAttributes {
+        guard case .workflowExecutionStartedEventAttributes(let start)? = first?.attributes else { return .init() }
+        return start
+    }
+}

@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralClusterClient
 import RaftoralProtobuf
+import RaftoralTemporalMessages
 import RaftoralTransport
 
 /// A namespace of a Temporal server, through its public API.
@@ -66,7 +67,7 @@ package final class TemporalSource: NamespaceClient {
             }
             let end = deadline ?? clock.now + .seconds(Self.retrySecondsMax)
             deadline = end
-            guard mayPass(status), clock.now < end else { throw failure(status, of: path) }
+            guard isRepeated(path, after: status), clock.now < end else { throw failure(status, of: path) }
             if status.code == .resourceExhausted { pace.throttled(at: clock.now) }
             if !hasWarned {
                 context.reporter.warn("the source \(address) answers '\(status)': slowing down and trying again")
@@ -77,9 +78,11 @@ package final class TemporalSource: NamespaceClient {
         }
     }
 
-    private func mayPass(_ status: GRPCStatus) -> Bool {
+    private func isRepeated(_ path: String, after status: GRPCStatus) -> Bool {
         switch status.code {
         case .resourceExhausted: true
+        // Temporal does not recognize a repeated reset.
+        case _ where path == Temporal.ResetWorkflowExecutionRequest.methodPath: false
         // A source that has never answered is a mistake in the flags, which is reported at once.
         case .unavailable, .deadlineExceeded, .aborted, .cancelled, .unknown: hasAnswered
         default: false

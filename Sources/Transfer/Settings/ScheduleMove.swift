@@ -1,0 +1,131 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+/// Hands schedules over: each original pauses, and later its copy continues with the first time that the original has left.
+package struct ScheduleMove {
+    /// Stands for the id of an import in the pauses of `export --move`.
+    fileprivate static let export = "export"
+    /// A copy is read again if its workflow ends while it takes over.
+    private static let attemptCount = 5
+
+    private let schedules: [SourceSchedule]
+    private let target: ImportTarget
+    private let context: TransferContext
+
+    package init(_ settings: NamespaceSettings, target: ImportTarget, _ context: TransferContext) {
+        (schedules, self.target, self.context) = (settings.schedules, target, context)
+    }
+
+    package func pause(on source: any NamespaceClient) async throws {
+        try await context.each(schedules, showing: "Pausing schedules") { schedule in
+            guard try await SourceSchedule.read(schedule.id, on: target)?.isWaiting == true else { return }
+            try await SourceSchedule.pause(schedule.id, by: target.record.id, on: source, context)
+        }
+    }
+
+    /// The runs must be released. Without a source, the originals are as the settings have them.
+    package func resume(from source: (any NamespaceClient)?) async throws {
+        try await context.each(schedules, showing: "Resuming schedules") { schedule in
+            guard let source else { return try await takeOver(from: schedule, pausedBy: Self.export) }
+            guard let original = try await SourceSchedule.read(schedule.id, on: source) else { return }
+            try await takeOver(from: original, pausedBy: target.record.id)
+        }
+        guard let source, target.record.query.isEmpty else { return }
+        let known = Set(schedules.map(\.id))
+        for id in (try? await SourceSchedule.ids(on: source)) ?? [] where !known.contains(id) {
+            context.reporter.warn("schedule '\(id)' is new on the source: repeat the import to move it")
+        }
+    }
+
+    private func takeOver(from original: SourceSchedule, pausedBy mover: String) async throws {
+        let id = original.id
+        for _ in 0..<Self.attemptCount {
+            guard let copy = try await SourceSchedule.read(id, on: target), copy.isWaiting else { return }
+            guard original.state.paused else {
+                return context.reporter.warn(
+                    "schedule '\(id)' stays paused here, because its original is active: pause that, then unpause this one"
+                )
+            }
+            // The original may have changed since it was copied.
+            let update = Temporal.UpdateScheduleRequest(
+                namespace: target.namespace, scheduleID: id, schedule: original.waitingCopy,
+                conflictToken: copy.description.conflictToken, searchAttributes: original.ownAttributes,
+                memo: original.description.memo)
+            guard try await target.call(update, tolerating: [.failedPrecondition]) != nil,
+                let updated = try await SourceSchedule.read(id, on: target), updated.isWaiting
+            else { continue }
+            let request = try await progress(of: original, pausedBy: mover, token: updated.description.conflictToken)
+            if try await target.call(request, tolerating: [.failedPrecondition]) != nil { return }
+        }
+        throw TransferFailure("schedule '\(id)' keeps changing here, or the cluster has no room: repeat the command")
+    }
+
+    /// The source takes the fence for the end of a run, so the runs on the target tell what has become of the actions.
+    private func progress(of original: SourceSchedule, pausedBy mover: String, token: [UInt8]) async throws
+        -> ImportScheduleRequest
+    {
+        var request = ImportScheduleRequest(namespace: target.namespace, scheduleID: original.id)
+        var (state, info) = (original.state, original.info)
+        if let pause = original.pause(by: mover) {
+            (state.paused, state.notes, request.cursorSeconds) = (false, pause.notes, pause.cursorSeconds)
+        }
+        let policies = original.description.schedule?.policies ?? .init()
+        var last: Temporal.WorkflowExecutionInfo?
+        for (place, action) in info.recentActions.enumerated() {
+            guard let first = action.startWorkflowResult,
+                let run = try await target.describe(workflowID: first.workflowID, runID: "")?.value
+                    .workflowExecutionInfo, run.firstRunID == first.runID
+            else { continue }
+            info.recentActions[place].startWorkflowStatus = run.closeTime == nil ? .running : run.status
+            if last == nil || last?.closeTime != nil || run.closeTime == nil { last = run }
+        }
+        info.runningWorkflows = []
+        if let last, let run = last.execution, policies.overlapPolicy != .allowAll {
+            if last.closeTime == nil {
+                info.runningWorkflows = [.init(workflowID: run.workflowID, runID: last.firstRunID)]
+            }
+            try await addOutcome(of: run, to: &request)
+            if policies.pauseOnFailure, !state.paused, [.failed, .timedOut].contains(last.status),
+                last.closeTime?.seconds ?? 0 >= request.cursorSeconds
+            {
+                (state.paused, state.notes) = (true, "paused due to workflow failure: \(run.workflowID)")
+            }
+        }
+        request.description = Temporal.DescribeScheduleResponse(
+            schedule: .init(state: state), info: info, conflictToken: token
+        ).encoded()
+        return request
+    }
+
+    /// The API does not show what a schedule passes to its next run, but the history of its last run does.
+    private func addOutcome(of run: Temporal.WorkflowExecution, to request: inout ImportScheduleRequest) async throws {
+        let events = try await target.events(of: run)
+        (request.lastResult, request.lastFailure) = (events.start.lastCompletionResult, events.start.continuedFailure)
+        switch events.last?.attributes {
+        case .workflowExecutionCompletedEventAttributes(let end)?:
+            (request.lastResult, request.lastFailure) = (end.result, [])
+        case .workflowExecutionFailedEventAttributes(let end)?: request.lastFailure = end.failure
+        default: break
+        }
+    }
+}
+
+extension NamespaceSettings {
+    /// Pauses the schedules for `export --move`. Those that were active continue where the export is imported.
+    package mutating func pauseSchedules(on server: any NamespaceClient, _ context: TransferContext) async throws {
+        schedules = try await context.map(schedules) {
+            try await SourceSchedule.pause($0.id, by: ScheduleMove.export, on: server, context)
+        }.compactMap { $0 }
+    }
+
+    /// Undoes `pauseSchedules`.
+    package static func resumeSchedules(on server: any NamespaceClient, _ context: TransferContext) async throws {
+        try await context.each(SourceSchedule.ids(on: server), showing: "Resuming schedules") {
+            try await SourceSchedule.resume($0, by: ScheduleMove.export, on: server, context)
+        }
+    }
+}

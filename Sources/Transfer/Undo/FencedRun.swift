@@ -1,0 +1,152 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+/// The original of a held run, and how it continues on Temporal.
+struct FencedRun {
+    /// Temporal applies close policies, and reports the ends of children, a moment after a termination. Both would hit the new runs.
+    private static let settlingSeconds: Int64 = 3
+
+    private let source: TemporalSource
+    private let execution: Temporal.WorkflowExecution
+    /// It is empty if the source lacks the run.
+    let events: [Temporal.HistoryEvent]
+    /// The events before this index are the run's own, and those after it may follow from the fence.
+    private var fenceIndex: Int
+
+    init(_ held: HeldRun, on source: TemporalSource) async throws {
+        let execution = Temporal.WorkflowExecution(workflowID: held.workflowID, runID: held.runID)
+        let events = try await source.events(of: execution)
+        (self.source, self.execution, self.events, fenceIndex) = (source, execution, events, events.count - 1)
+    }
+
+    private var termination: Temporal.WorkflowExecutionTerminatedEventAttributes? {
+        if case .workflowExecutionTerminatedEventAttributes(let end)? = events.last?.attributes { end } else { nil }
+    }
+
+    var importID: String? { termination.flatMap { ImportFence.importID(of: $0) } }
+    var isEndedByParent: Bool { termination?.reason == "by parent close policy" }
+
+    /// Returns whether the close policy of that run has asked this one to cancel itself.
+    mutating func dropCancelRequest(of parentRunID: String) -> Bool {
+        let index = events.firstIndex {
+            guard case .workflowExecutionCancelRequestedEventAttributes(let request)? = $0.attributes else {
+                return false
+            }
+            return request.externalWorkflowExecution?.runID == parentRunID && request.externalInitiatedEventID == 0
+        }
+        fenceIndex = index ?? fenceIndex
+        return index != nil
+    }
+
+    /// Returns why the run cannot continue, or nil once it does. `doubt` gets what an operator has to look at.
+    func resume(_ context: TransferContext, doubt: (String) -> Void) async throws -> String? {
+        guard let newest = try await source.describe(workflowID: execution.workflowID, runID: "")?.value,
+            let current = newest.workflowExecutionInfo?.execution
+        else { return "the source has deleted it" }
+        let resetID = Self.resetEventID(in: events[...fenceIndex])
+        let now = context.environment.clock.wallMilliseconds / 1_000
+        if current.runID != execution.runID {
+            guard try await isContinued(by: current) else { return "its workflow id has another run there" }
+        } else {
+            if !newest.pendingChildren.isEmpty, events[fenceIndex].eventTime?.seconds ?? 0 >= now - Self.settlingSeconds
+            {
+                await context.pause(.seconds(UInt64(Self.settlingSeconds)))
+            }
+            for child in newest.pendingChildren {
+                let info = try await source.describe(workflowID: child.workflowID, runID: "")?.value
+                    .workflowExecutionInfo
+                guard let info, info.closeTime != nil, info.status != .terminated else { continue }
+                doubt(
+                    "its child '\(child.workflowID)' has ended after the fence: reset the child, so that it reports again"
+                )
+            }
+            do {
+                if let resetID { try await reset(execution, to: resetID) } else { try await restart(at: now) }
+            } catch {
+                guard [.invalidArgument, .failedPrecondition, .notFound, .alreadyExists].contains(error.callCode) else {
+                    throw error
+                }
+                return "\(error)"
+            }
+        }
+        if resetID == nil { try await repeatSignals() }
+        return nil
+    }
+
+    /// Whether an earlier `--undo` has begun the chain of that run.
+    private func isContinued(by current: Temporal.WorkflowExecution) async throws -> Bool {
+        let chain = try await source.events(of: current).start.firstExecutionRunID
+        if chain == events.start.firstExecutionRunID { return true }
+        let first = Temporal.WorkflowExecution(workflowID: current.workflowID, runID: chain)
+        return try await source.events(of: first).start.identity == TemporalSource.identity
+    }
+
+    /// Temporal resets only to a point at which a workflow task is open, and keeps all before it. The latest one repeats the least.
+    private static func resetEventID(in events: ArraySlice<Temporal.HistoryEvent>) -> Int64? {
+        guard let scheduled = events.lastIndex(where: { $0.eventType == .workflowTaskScheduled }) else { return nil }
+        let ends: [Temporal.EventType] = [.workflowTaskCompleted, .workflowTaskFailed, .workflowTaskTimedOut]
+        return (events[scheduled...].first { ends.contains($0.eventType) } ?? events.last)?.eventID
+    }
+
+    private func reset(_ run: Temporal.WorkflowExecution, to eventID: Int64) async throws {
+        try await source.call(
+            Temporal.ResetWorkflowExecutionRequest(
+                namespace: source.namespace, workflowExecution: run, reason: "raftoral import --undo",
+                workflowTaskFinishEventID: eventID, requestID: "undo-" + execution.runID,
+                identity: TemporalSource.identity))
+    }
+
+    // MARK: - Runs without a workflow task
+
+    /// A run that waits for its delay, retry or cron time cannot be reset, so it is started again.
+    private func restart(at now: Int64) async throws {
+        let start = events.start
+        guard start.parentWorkflowExecution == nil else {
+            // No client can start a child. The run before it repeats its end instead.
+            let before = Temporal.WorkflowExecution(
+                workflowID: execution.workflowID, runID: start.continuedExecutionRunID)
+            guard !before.runID.isEmpty, let eventID = Self.resetEventID(in: try await source.events(of: before)[...])
+            else { throw TransferFailure("it is a child that has not begun", code: .failedPrecondition) }
+            return try await reset(before, to: eventID)
+        }
+        var request = Temporal.StartWorkflowExecutionRequest(
+            namespace: source.namespace, workflowID: execution.workflowID, workflowType: start.workflowType,
+            taskQueue: start.taskQueue, input: start.input, workflowRunTimeout: start.workflowRunTimeout,
+            workflowTaskTimeout: start.workflowTaskTimeout, identity: TemporalSource.identity,
+            requestID: execution.runID, retryPolicy: start.retryPolicy, cronSchedule: start.cronSchedule,
+            memo: try .init(decoding: start.memo), header: start.header, userMetadata: events[0].userMetadata,
+            priority: start.priority, versioningOverride: start.versioningOverride)
+        request.searchAttributes = try Temporal.SearchAttributes(decoding: start.searchAttributes).settable
+        if let end = start.workflowExecutionExpirationTime, end.seconds > 0 {
+            request.workflowExecutionTimeout = .init(seconds: max(1, end.seconds - now))
+        }
+        let due = (events[0].eventTime?.seconds ?? 0) &+ (start.firstWorkflowTaskBackoff?.seconds ?? 0) &+ 1
+        if start.cronSchedule.isEmpty, due > now { request.workflowStartDelay = .init(seconds: due - now) }
+        var bytes = request.encoded()
+        for (field, value) in [
+            (StartField.continuedFailure, start.continuedFailure),
+            (StartField.lastCompletionResult, start.lastCompletionResult),
+        ] where !value.isEmpty { bytes.appendField(field, value) }
+        _ = try await source.call(Temporal.StartWorkflowExecutionRequest.methodPath, bytes)
+    }
+
+    /// The ids of the requests make it safe to repeat this.
+    private func repeatSignals() async throws {
+        let start = events.start
+        // A reset carries the signals of a run that the base run has continued as.
+        guard start.parentWorkflowExecution == nil || [.retry, .cronSchedule].contains(start.initiator) else { return }
+        for event in events {
+            guard case .workflowExecutionSignaledEventAttributes(let signal)? = event.attributes else { continue }
+            try await source.call(
+                Temporal.SignalWorkflowExecutionRequest(
+                    namespace: source.namespace, workflowExecution: .init(workflowID: execution.workflowID),
+                    signalName: signal.signalName, input: signal.input, identity: signal.identity,
+                    requestID: "\(execution.runID)-\(event.eventID)", header: signal.header), tolerating: [.notFound])
+        }
+    }
+}

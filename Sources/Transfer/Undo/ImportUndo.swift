@@ -1,0 +1,163 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+import RaftoralTransport
+
+/// `raftoral import --undo`: resumes the fenced runs and the schedules on the source, and then deletes their copies.
+/// It can be killed and repeated at any moment, because the source itself shows which runs continue there.
+package final class ImportUndo {
+    package static let caveats =
+        "Until the runs are released here, --undo resumes them on the source by resets. A reset gives a run a new run id, "
+        + "and may repeat an attempt of an activity, even its only one. It may repeat the last workflow task, whose timers "
+        + "then start again."
+
+    private let source: TemporalSource?
+    private let target: ImportTarget
+    private let context: TransferContext
+    private var report = ImportReport(outcome: .undone)
+    /// The runs that the source cannot resume. Their copies stay.
+    private var keptRunIDs: Set<String> = []
+    private var doneCount = 0
+
+    /// An import of files has no source.
+    package init(source: TemporalSource?, target: ImportTarget, context: TransferContext) {
+        (self.source, self.target, self.context) = (source, target, context)
+    }
+
+    package func run() async throws -> ImportReport {
+        guard let record = try await target.read() else {
+            throw TransferFailure("namespace '\(target.namespace)' has no import to undo: check --namespace")
+        }
+        (report.namespace, report.source) = (target.namespace, record.source)
+        guard ![.releasing, .released, .done].contains(record.phase) else {
+            throw TransferFailure("the import cannot be undone: its runs are released, and may have continued here")
+        }
+        // Only an import from a server has a retention. Without that server, the only copies of its runs would be deleted.
+        guard source.map({ $0.name == record.source }) ?? (record.sourceRetentionMilliseconds == 0) else {
+            throw TransferFailure("the import is from \(record.source): name that by --from and --from-namespace")
+        }
+        if record.phase == .copying || record.phase == .undoing {
+            // The decision is final, so a source that does not answer must show before it.
+            if let source { try await source.call(Temporal.DescribeNamespaceRequest(namespace: source.namespace)) }
+            try await target.begin(
+                source: record.source, query: record.query, closesNamespace: record.closesNamespace,
+                sourceRetentionMilliseconds: record.sourceRetentionMilliseconds)
+            try await target.update(phase: .undoing)
+            if let source { try await resumeRuns(on: source) }
+            try await resumeSchedules()
+        }
+        try await target.discard()
+        try await target.heldRuns(stage: .failed) { page in
+            report.held += page.count
+            for run in page { report.add(.held, workflowID: run.workflowID, runID: run.runID, run.problem) }
+        }
+        if record.endedCount > 0 { report.warn("the copies of ended runs stay here until the retention deletes them") }
+        return report
+    }
+
+    // MARK: - Runs
+
+    private func isLeft(_ run: HeldRun) -> Bool {
+        [.saved, .fenced, .failed].contains(run.stage) && !keptRunIDs.contains(run.runID)
+    }
+
+    /// Each pass takes one generation: a child that ended before its parent runs again would never be reported to it.
+    private func resumeRuns(on source: TemporalSource) async throws {
+        var (hasWaiting, isStuck) = (true, false)
+        while hasWaiting {
+            let countBefore = doneCount
+            hasWaiting = false
+            try await target.heldRuns { page in
+                let families = Dictionary(grouping: page.filter(isLeft)) {
+                    UTF8Key($0.parentWorkflowID.isEmpty ? $0.runID : $0.parentWorkflowID)
+                }
+                try await context.each(Array(families.values)) { [self, isStuck] siblings in
+                    let parent = try await heldParent(of: siblings[0])
+                    if let parent, isLeft(parent), !isStuck {
+                        hasWaiting = true
+                        return
+                    }
+                    let parentRunID = try await fencedRunID(parent, on: source)
+                    try await context.each(siblings, width: 4) {
+                        try await self.resume($0, fencedParent: parentRunID, on: source)
+                    }
+                }
+            }
+            // Workflow ids that are used again can form a circle.
+            isStuck = doneCount == countBefore
+        }
+    }
+
+    /// It goes by the workflow id, because a child still names the old run of a parent that was reset.
+    private func heldParent(of run: HeldRun) async throws -> HeldRun? {
+        guard !run.parentWorkflowID.isEmpty else { return nil }
+        var parent: HeldRun?
+        try await target.heldRuns(workflowID: run.parentWorkflowID) { parent = $0.last }
+        return parent
+    }
+
+    /// Returns the id of the run if the fence has ended it, directly or by the close policies of its ancestors.
+    private func fencedRunID(_ run: HeldRun?, on source: TemporalSource) async throws -> String? {
+        var (next, seen): (HeldRun?, Set<String>) = (run, [])
+        while let held = next, seen.insert(held.runID).inserted {
+            let original = try await FencedRun(held, on: source)
+            if original.importID == target.record.id { return run?.runID }
+            next = original.isEndedByParent ? try await heldParent(of: held) : nil
+        }
+        return nil
+    }
+
+    private func resume(_ held: HeldRun, fencedParent: String?, on source: TemporalSource) async throws {
+        var run = try await FencedRun(held, on: source)
+        let isTerminated = run.importID == target.record.id || fencedParent != nil && run.isEndedByParent
+        let isCancelled = fencedParent.map { run.dropCancelRequest(of: $0) } ?? false
+        var problem: String?
+        if run.events.isEmpty {
+            problem = "the source has deleted it"
+        } else if isTerminated, let fencedParent, keptRunIDs.contains(fencedParent) {
+            problem = "its parent stays here"
+        } else if isTerminated || isCancelled {
+            problem = try await run.resume(context) {
+                report.add(.uncertain, workflowID: held.workflowID, runID: held.runID, $0)
+            }
+            if problem == nil { report.running += 1 }
+            // The copy of a run that is still live on the source must not stay.
+            if !isTerminated, let reason = problem.take() {
+                report.add(
+                    .uncertain, workflowID: held.workflowID, runID: held.runID,
+                    "the fence of its parent has cancelled it on the source, and it cannot be reset: \(reason)")
+            }
+        } else if held.stage != .saved, run.importID != nil || run.isEndedByParent {
+            problem = "another import has fenced it"
+        }
+        var marked = held
+        (marked.stage, marked.problem) = (.undone, "")
+        if let problem {
+            keptRunIDs.insert(held.runID)
+            marked.stage = .failed
+            marked.problem = "it cannot continue on the source: \(problem). Use --held release or --held delete"
+        }
+        // A copy of an earlier import takes no mark, and stays as it is.
+        if try await target.mark([marked]).first?.outcome == .refused { keptRunIDs.insert(held.runID) }
+        doneCount += 1
+        context.reporter.progress("Resuming runs on the source", done: doneCount, of: Int(target.record.heldCount))
+    }
+
+    // MARK: - Schedules
+
+    /// An import pauses an original only while it has a waiting copy, so the copies say what is left to do.
+    private func resumeSchedules() async throws {
+        try await context.each(SourceSchedule.ids(on: target), showing: "Resuming schedules") { [self] id in
+            guard try await SourceSchedule.read(id, on: target)?.isWaiting == true else { return }
+            if let source, try await SourceSchedule.resume(id, by: target.record.id, on: source, context) {
+                report.schedules += 1
+                report.warn(
+                    "schedules have skipped the times of their pause: 'temporal schedule backfill' makes them up")
+            }
+            try await target.call(
+                Temporal.DeleteScheduleRequest(namespace: target.namespace, scheduleID: id), tolerating: [.notFound])
+        }
+    }
+}

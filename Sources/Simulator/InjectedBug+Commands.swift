@@ -73,6 +73,21 @@ extension InjectedBug {
             completion.outcome.content = []
             return .completeOperation(completion)
         },
+        commandBug("an import keeps the first read of a parent", .move, MoveScenario.rule) {
+            guard case .importRun(let run) = $0, run.stage == .fenced, !run.execution.workflowID.hasSuffix("early")
+            else { return $0 }
+            return .markRun(.init(epoch: run.epoch, execution: run.execution, stage: .fenced))
+        },
+        commandBug("an import leaves its namespace open", .move, MoveScenario.rule) {
+            guard case .beginImport(var begin) = $0 else { return $0 }
+            begin.closesNamespace = false
+            return .beginImport(begin)
+        },
+        commandBug("an import releases a run that has failed", .move, MoveScenario.rule) {
+            guard case .markRun(var mark) = $0 else { return $0 }
+            mark.stage = .fenced
+            return .markRun(mark)
+        },
         commandBug("a piece of a reset changes a signal", .reset, ResetScenario.rule) {
             guard case .resetPiece(var piece) = $0, piece.content.last == UInt8(ascii: "~") else { return $0 }
             piece.content[piece.content.count - 1] = 0

@@ -19,6 +19,8 @@ final class Script {
     private let transcript: Transcript
     private var now: Int64 = 1_000_000
     private var index: UInt64 = 0
+    /// The cluster that imports read. Its indexes differ from those of this one, and so do its run ids.
+    private var source: Script?
 
     init(_ engine: TracedEngine, level: UInt32) {
         engine.begin(level: level, at: now)
@@ -42,12 +44,29 @@ final class Script {
             let isOut = try state(subject).workflowTask?.startedIndex ?? 0 > 0
             if !isOut { _ = try apply("start_workflow_task", [terms[0]], isQuiet: true) }
             return try apply("complete_workflow_task", terms)
+        case "there":
+            if source == nil {
+                source = Script(try TracedEngine(), level: Version.protocolLevel)
+                source?.index = 1_000
+            }
+            return Array(try source?.perform(String(line.dropFirst("there ".count))).prefix(1) ?? [])
+        case "import_run": return try importRun(subject, Array(terms.dropFirst()))
         case "swift":
             let context = nextContext(&terms)
             let command: Command = try message([Term(name: subject, terms: Array(terms.dropFirst()))])
             return transcript.lines(for: engine.apply(command, context))
         default: return try apply(verb, terms)
         }
+    }
+
+    private func importRun(_ name: String, _ given: [Term]) throws -> [String] {
+        guard let source else { throw ScriptError("no line has begun with 'there'") }
+        let number = { (name: String) in given.first { $0.name == name }.flatMap { Int($0.word) } ?? 1 << 20 }
+        var terms = given.filter { !["events", "pieces"].contains($0.name) }
+        let commands = try source.engine.export(
+            source.transcript.run(named: name).index, as: message(terms), eventCount: number("events"),
+            pieceByteCount: number("pieces"))
+        return commands.flatMap { transcript.lines(for: engine.apply($0, nextContext(&terms), offers: [])) }
     }
 
     /// Plays the leader: stops at each deadline, and proposes what is due.

@@ -88,6 +88,20 @@ package final class TracedEngine {
             wait: run.wait(awaitedMessage: stored.awaitedMessage).map(Self.parts))
     }
 
+    /// The commands that import the run into another engine.
+    func export(_ index: LogIndex, as asked: ExecutionCommand.ImportRun, eventCount: Int, pieceByteCount: Int) throws
+        -> [ExecutionCommand]
+    {
+        guard let run = machine.run(index) else { throw ScriptError("the run is gone") }
+        let history = Array(run.history.slice(from: 1, through: Int64(eventCount)))
+        let read = try ImportedRun(
+            reading: TransferredRun(workflowID: run.request.workflowID, runID: run.state.runID, history: history),
+            in: defaultNamespace, importID: "i")
+        return ExecutionCommand.importing(
+            read.state, history: read.history, description: [], stage: asked.stage, epoch: asked.epoch, pieceID: "p",
+            byteCountMax: pieceByteCount)
+    }
+
     private static func parts(of wait: Wait) -> (String, Printer.Fields) {
         let fields = [
             ("name", wait.name), ("activity", wait.activityID), ("queue", wait.queue == "q" ? "" : wait.queue),

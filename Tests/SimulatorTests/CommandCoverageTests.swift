@@ -31,7 +31,9 @@ final class CommandCoverageTests: XCTestCase {
             let statistics = run(options, "\(kind)")
             XCTAssertGreaterThan(statistics.scenarios, 1, "\(kind)")
             // Refused signals and starts count as a disturbance, and these scenarios have no rule with a time.
-            if kind != .signals, kind != .quotas { XCTAssertGreaterThan(statistics.calmScenarios, 0, "\(kind)") }
+            if kind != .signals, kind != .quotas, kind != .move {
+                XCTAssertGreaterThan(statistics.calmScenarios, 0, "\(kind)")
+            }
         }
         var failover = SimulationOptions(seed: 1)
         failover.onlyFailover = .liftedBound

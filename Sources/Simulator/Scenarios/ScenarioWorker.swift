@@ -87,7 +87,7 @@ final class ScenarioWorker {
 
     func fail(_ task: WorkflowTask) {
         let request = Temporal.RespondWorkflowTaskFailedRequest(
-            taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, namespace: "default")
+            taskToken: task.taskToken, cause: .workflowWorkerUnhandledFailure, namespace: namespace)
         client.call(
             Path.respondWorkflowTaskFailed, request, Temporal.RespondWorkflowTaskFailedResponse.self, over: answers,
             expects: { $0.code == .notFound }, completion: { _ in })

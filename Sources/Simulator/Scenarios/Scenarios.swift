@@ -70,6 +70,8 @@ public enum ScenarioKind: Sendable {
     case completion
     /// A namespace reaches its quotas of running workflows and stored bytes.
     case quotas
+    /// A family of runs is exported, and imported into another namespace.
+    case move
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
@@ -78,7 +80,7 @@ public enum ScenarioKind: Sendable {
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
         .schedule, .urls,
         .children, .cancellation, .attributes, .cron, .reset, .withStart, .controls, .standaloneEnds, .registry,
-        .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas,
+        .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas, .move,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -114,6 +116,7 @@ public enum ScenarioKind: Sendable {
         case .stall: Script(client, rule: StallScenario.rule, write: StallScenario.write)
         case .stoppedJob: Script(client, rule: StoppedJobScenario.rule, write: StoppedJobScenario.write)
         case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
+        case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
         case .quotas: Script(client, rule: QuotaScenario.rule, write: QuotaScenario.write)
         }
     }

@@ -14,6 +14,8 @@ final class Script: Scenario {
     typealias Step = (_ next: @escaping () -> Void) -> Void
 
     let client: ScenarioClient
+    /// The namespace that later steps read and poll.
+    var namespace = "default"
     private let rule: String
     private var steps: Deque<Step> = []
     private var workers: [ScenarioWorker] = []
@@ -105,7 +107,7 @@ final class Script: Scenario {
     // MARK: - Workflows
 
     func describe(_ id: String, runID: String = "") -> Temporal.DescribeWorkflowExecutionRequest {
-        .init(namespace: "default", execution: .init(workflowID: id, runID: runID))
+        .init(namespace: namespace, execution: .init(workflowID: id, runID: runID))
     }
 
     func wait(for id: String, toBe status: Temporal.WorkflowExecutionStatus) {
@@ -118,7 +120,7 @@ final class Script: Scenario {
     ) {
         add { [self] next in
             client.expect(rule, "the history of \(id)")
-            readPages(.init(namespace: "default", execution: .init(workflowID: id, runID: runID())), []) {
+            readPages(.init(namespace: namespace, execution: .init(workflowID: id, runID: runID())), []) {
                 check(Temporal.events(of: $0))
                 next()
             }
@@ -159,22 +161,24 @@ final class Script: Scenario {
     /// Starts a worker that answers each workflow task with these commands, and completes each update with its id.
     func serveWorkflows(_ decide: @escaping (ScenarioWorker.WorkflowTask) -> [Temporal.Command.Attributes]) {
         run { [self] in
-            let worker = ScenarioWorker(client)
+            let worker = ScenarioWorker(client, namespace: namespace)
             workers.append(worker)
-            worker.begin { [unowned worker] task in
+            worker.begin { [unowned worker, namespace = namespace] task in
                 // As SDKs do, commands mark where the answers to updates stand in the history.
                 let answers = task.messages.flatMap(UpdateScenario.answers)
                 var completion = task.completion(
                     answers.map { .protocolMessageCommandAttributes(.init(messageID: $0.id)) } + decide(task))
                 completion.messages = answers
+                completion.namespace = namespace
                 worker.complete(completion)
             }
         }
     }
 
     func serveActivities(on queue: String, _ work: @escaping (Temporal.PollActivityTaskQueueResponse) -> Void) {
-        let request = Temporal.PollActivityTaskQueueRequest(namespace: "default", taskQueue: .init(name: queue))
-        run { [client] in client.keepPolling(request, over: client.connect()) { if !$0.taskToken.isEmpty { work($0) } }
+        run { [self] in
+            let request = Temporal.PollActivityTaskQueueRequest(namespace: namespace, taskQueue: .init(name: queue))
+            client.keepPolling(request, over: client.connect()) { if !$0.taskToken.isEmpty { work($0) } }
         }
     }
 

@@ -1,0 +1,57 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+import XCTest
+
+final class ImportOrderTests: XCTestCase {
+    /// One replica answers from its cache, and the other one from its store.
+    func test_replicasAgreeOnTheNewestRunWhateverIsImportedAndDeleted() throws {
+        let (cached, stored) = (try makeGroup(seed: 1), try makeGroup(seed: 1) { $0.workflow.cachedRunCountMax = 0 })
+        var (random, newest) = (SeededRandom(seed: 1), Set<String?>())
+        for step in 0..<400 {
+            let number = Int64(random.next() % 6)
+            let execution = Temporal.WorkflowExecution(workflowID: "w", runID: "run \(number)")
+            let choices: [ExecutionCommand] = [
+                arrival(execution, .running, at: number), arrival(execution, .completed, at: number),
+                arrival(execution, .completed, at: number), .delete(execution: execution),
+                .delete(execution: .init(workflowID: "w")),
+            ]
+            let command = step == 0 ? .beginImport(id: "i") : choices[Int(random.next() % 5)]
+            XCTAssertEqual(cached.apply(command), stored.apply(command), "step \(step)")
+            stored.save()
+            XCTAssertEqual(
+                stored.engine.namespaces.standard.storedByteCount,
+                try stored.number("SELECT sum(length(events)) FROM run_events"))
+            if step % 20 == 0 { try stored.restart() }
+            XCTAssertEqual(cached.newest("w")?.state.runID, stored.newest("w")?.state.runID, "step \(step)")
+            newest.insert(stored.newest("w")?.state.runID)
+        }
+        XCTAssertEqual(newest.count, 7, "each run was the newest one, and at times none was")
+    }
+
+    func test_theJournalRefusesNotesBeyondItsLimit() throws {
+        let group = try makeGroup(seed: 1)
+        group.apply(.beginImport(id: "i"))
+        for key in ["a", "b", "c"] {
+            group.apply(.updateImport(epoch: 1, notes: [.init(key: key, value: .init(repeating: 1, count: 400_000))]))
+        }
+        group.save()
+        try group.restart()
+        XCTAssertEqual(group.engine.namespaces.standard.record.journal?.notes.map(\.key), ["a", "b"])
+    }
+
+    private func arrival(_ run: Temporal.WorkflowExecution, _ status: Temporal.WorkflowExecutionStatus, at time: Int64)
+        -> ExecutionCommand
+    {
+        let state = ExecutionState(
+            runID: run.runID, request: .init(workflowID: run.workflowID), status: status, startedMilliseconds: time,
+            closedMilliseconds: status == .running ? 0 : time + 1)
+        var history: [UInt8] = []
+        let event = Temporal.HistoryEvent(eventID: 1, eventTime: .init(milliseconds: time + 1))
+        history.appendField(HistoryField.events, event.encoded())
+        return ExecutionCommand.importing(
+            state, history: history, description: [], stage: .saved, epoch: 1, pieceID: "", byteCountMax: 1 << 20)[0]
+    }
+}

@@ -22,7 +22,7 @@ public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
 
 enum FuzzTarget: String, CaseIterable {
     case http2, grpc, gzip, messages, requests, peers, snapshots, log, archive, filters, schedules, http1, json
-    case s3, profiles, jwt
+    case s3, profiles, jwt, histories
 
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
@@ -40,6 +40,7 @@ enum FuzzTarget: String, CaseIterable {
         case .s3: FuzzObjectStores.readAnswer(bytes)
         case .profiles: FuzzObjectStores.readProfiles(bytes)
         case .jwt: FuzzJWT.read(bytes)
+        case .histories: FuzzHistories.read(bytes)
         case .grpc: readMessages(bytes)
         case .gzip: FuzzConnection.serveCompressed(bytes)
         case .messages: decodeMessages(bytes)

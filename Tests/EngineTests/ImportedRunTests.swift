@@ -150,7 +150,7 @@ final class ImportedRunTests: XCTestCase {
         refuses(child([]) { $0.eventTime?.seconds = .max }, 1, "no valid time")
         refuses(child([.timerFired(startedEventID: 4)]), 5, "no open timer")
         refuses(child([.workflowExecutionCompleted(), signal]), 6, "follows the end")
-        refuses(child([activity, fence]), 5, "description lacks")
+        refuses(child([activity, fence], stage: .saved), 5, "description lacks")
         refuses(child([activity, activity], stage: .copied), 6, "id of its own")
         refuses(child([activity], pending: [.init(activityID: "a", attempt: .max)]), 5, "attempts")
         refuses(child(Array(repeating: activity, count: 2_001)), 2_005, "limit of 2000")

@@ -11,6 +11,8 @@ struct ForeignHistory {
     private var ends: [Int] = []
     private(set) var isFenced = false
     private(set) var otherImportID: String?
+    /// The run is live on the source, so only the events stay that each later read has, too.
+    private(set) var mayGrow = false
     private(set) var hadStartedTask = false
     /// A workflow task was dropped that the run may still need.
     private(set) var owesTask = false
@@ -29,8 +31,9 @@ struct ForeignHistory {
         }
         if run.parentIsFenced, let parent = start.parentWorkflowExecution { try dropCancelRequest(of: parent) }
         guard status == .running else { return }
-        dropPendingTask(isSaved: run.stage == .saved)
-        guard run.stage != .saved else { return }
+        mayGrow = run.stage == .saved && !isFenced
+        dropPendingTask()
+        guard !mayGrow else { return }
         let buffered = try Self.split(run.bufferedEvents, after: events.count, limits).events
         append(buffered.filter { $0.attributes?.isEnd == false } + buffered.filter { $0.attributes?.isEnd == true })
     }
@@ -112,11 +115,11 @@ struct ForeignHistory {
     /// The engine stores the start of a task only with its end, so a started task returns to its queue.
     ///
     /// Servers also show tasks that they have not stored, and whose ids other events may take. Nothing marks a speculative one.
-    private mutating func dropPendingTask(isSaved: Bool) {
+    private mutating func dropPendingTask() {
         hadStartedTask = events.last?.eventType == .workflowTaskStarted
         if hadStartedTask { keep(events.count - 1) }
         guard case .workflowTaskScheduledEventAttributes(let task)? = events.last?.attributes,
-            isSaved || task.attempt > 1 && !isFenced
+            mayGrow || task.attempt > 1 && !isFenced
         else { return }
         keep(events.count - 1)
         owesTask = true

@@ -80,7 +80,8 @@ struct RunBuilder {
         restoreTimes()
         description.restoreVersion(of: run)
         try description.restoreActivities(
-            of: run, resetMilliseconds: resetMilliseconds, isFinal: isRunning && transferred.stage == .fenced)
+            of: run, resetMilliseconds: resetMilliseconds,
+            isFinal: isRunning && (history.isFenced || transferred.stage == .fenced))
         try requireListable()
         if isRunning {
             restoreTask()
@@ -158,9 +159,9 @@ struct RunBuilder {
         let time = history.events.last?.milliseconds ?? 0
         if !check.hasHadTask {
             run.state.firstTaskMilliseconds = run.state.executionMilliseconds
-            if run.state.isCancelRequested { run.endBackoff(change(at: time)) }
+            if run.state.isCancelRequested || run.updates.areWaiting { run.endBackoff(change(at: time)) }
         } else if run.isPaused {
-            guard let id = check.scheduledID, transferred.stage != .saved else { return }
+            guard let id = check.scheduledID, !history.mayGrow else { return }
             let failed = EventAttributes.workflowTaskFailed(
                 scheduledEventID: id, cause: .workflowPauseRequestedBeforeTaskStarted,
                 identity: ExecutionMachine.identity)

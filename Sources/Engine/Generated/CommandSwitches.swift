@@ -68,7 +68,16 @@ extension ExecutionCommand {
         case .batchStep(let command): type(of: command).requiredLevel
         case .endBatch(let command): type(of: command).requiredLevel
         case .reportTrouble(let command): type(of: command).requiredLevel
+        case .expireRuns(let command): type(of: command).requiredLevel
         case .limitNamespace(let command): type(of: command).requiredLevel
+        case .importSchedule(let command): type(of: command).requiredLevel
+        case .beginImport(let command): type(of: command).requiredLevel
+        case .updateImport(let command): type(of: command).requiredLevel
+        case .importRun(let command): type(of: command).requiredLevel
+        case .markRun(let command): type(of: command).requiredLevel
+        case .holdRun(let command): type(of: command).requiredLevel
+        case .releaseRun(let command): type(of: command).requiredLevel
+        case .discardRun(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -134,7 +143,16 @@ extension ExecutionCommand {
         case .batchStep(let command): command.runTarget
         case .endBatch(let command): command.runTarget
         case .reportTrouble(let command): command.runTarget
+        case .expireRuns(let command): command.runTarget
         case .limitNamespace(let command): command.runTarget
+        case .importSchedule(let command): command.runTarget
+        case .beginImport(let command): command.runTarget
+        case .updateImport(let command): command.runTarget
+        case .importRun(let command): command.runTarget
+        case .markRun(let command): command.runTarget
+        case .holdRun(let command): command.runTarget
+        case .releaseRun(let command): command.runTarget
+        case .discardRun(let command): command.runTarget
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -200,7 +218,16 @@ extension ExecutionCommand {
         case .batchStep(let command): command.receivers(from: run)
         case .endBatch(let command): command.receivers(from: run)
         case .reportTrouble(let command): command.receivers(from: run)
+        case .expireRuns(let command): command.receivers(from: run)
         case .limitNamespace(let command): command.receivers(from: run)
+        case .importSchedule(let command): command.receivers(from: run)
+        case .beginImport(let command): command.receivers(from: run)
+        case .updateImport(let command): command.receivers(from: run)
+        case .importRun(let command): command.receivers(from: run)
+        case .markRun(let command): command.receivers(from: run)
+        case .holdRun(let command): command.receivers(from: run)
+        case .releaseRun(let command): command.receivers(from: run)
+        case .discardRun(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -266,7 +293,16 @@ extension ExecutionCommand {
         case .batchStep(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .endBatch(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .reportTrouble(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .expireRuns(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .limitNamespace(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .importSchedule(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .beginImport(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .updateImport(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .importRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .markRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .holdRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .releaseRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .discardRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -332,7 +368,16 @@ extension ExecutionCommand {
         case .batchStep(let command): command.expectedTasks
         case .endBatch(let command): command.expectedTasks
         case .reportTrouble(let command): command.expectedTasks
+        case .expireRuns(let command): command.expectedTasks
         case .limitNamespace(let command): command.expectedTasks
+        case .importSchedule(let command): command.expectedTasks
+        case .beginImport(let command): command.expectedTasks
+        case .updateImport(let command): command.expectedTasks
+        case .importRun(let command): command.expectedTasks
+        case .markRun(let command): command.expectedTasks
+        case .holdRun(let command): command.expectedTasks
+        case .releaseRun(let command): command.expectedTasks
+        case .discardRun(let command): command.expectedTasks
         }
     }
     package var isStoredAtOnce: Bool {
@@ -398,7 +443,16 @@ extension ExecutionCommand {
         case .batchStep(let command): command.isStoredAtOnce
         case .endBatch(let command): command.isStoredAtOnce
         case .reportTrouble(let command): command.isStoredAtOnce
+        case .expireRuns(let command): command.isStoredAtOnce
         case .limitNamespace(let command): command.isStoredAtOnce
+        case .importSchedule(let command): command.isStoredAtOnce
+        case .beginImport(let command): command.isStoredAtOnce
+        case .updateImport(let command): command.isStoredAtOnce
+        case .importRun(let command): command.isStoredAtOnce
+        case .markRun(let command): command.isStoredAtOnce
+        case .holdRun(let command): command.isStoredAtOnce
+        case .releaseRun(let command): command.isStoredAtOnce
+        case .discardRun(let command): command.isStoredAtOnce
         }
     }
     package var freesSpace: Bool {
@@ -464,7 +518,16 @@ extension ExecutionCommand {
         case .batchStep(let command): command.freesSpace
         case .endBatch(let command): command.freesSpace
         case .reportTrouble(let command): command.freesSpace
+        case .expireRuns(let command): command.freesSpace
         case .limitNamespace(let command): command.freesSpace
+        case .importSchedule(let command): command.freesSpace
+        case .beginImport(let command): command.freesSpace
+        case .updateImport(let command): command.freesSpace
+        case .importRun(let command): command.freesSpace
+        case .markRun(let command): command.freesSpace
+        case .holdRun(let command): command.freesSpace
+        case .releaseRun(let command): command.freesSpace
+        case .discardRun(let command): command.freesSpace
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -530,7 +593,16 @@ extension ExecutionCommand {
         case .batchStep(let command): try command.apply(in: engine, &change)
         case .endBatch(let command): try command.apply(in: engine, &change)
         case .reportTrouble(let command): try command.apply(in: engine, &change)
+        case .expireRuns(let command): try command.apply(in: engine, &change)
         case .limitNamespace(let command): try command.apply(in: engine, &change)
+        case .importSchedule(let command): try command.apply(in: engine, &change)
+        case .beginImport(let command): try command.apply(in: engine, &change)
+        case .updateImport(let command): try command.apply(in: engine, &change)
+        case .importRun(let command): try command.apply(in: engine, &change)
+        case .markRun(let command): try command.apply(in: engine, &change)
+        case .holdRun(let command): try command.apply(in: engine, &change)
+        case .releaseRun(let command): try command.apply(in: engine, &change)
+        case .discardRun(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, outcome: ScheduleOutcome? = nil) -> Self {
@@ -614,8 +686,8 @@ extension ExecutionCommand {
     @inlinable package static func registerNamespace(record: NamespaceRecord) -> Self {
         .registerNamespace(.init(record: record))
     }
-    @inlinable package static func updateNamespace(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false) -> Self {
-        .updateNamespace(.init(description: description, ownerEmail: ownerEmail, data: data, retentionMilliseconds: retentionMilliseconds, deprecates: deprecates))
+    @inlinable package static func updateNamespace(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil) -> Self {
+        .updateNamespace(.init(description: description, ownerEmail: ownerEmail, data: data, retentionMilliseconds: retentionMilliseconds, deprecates: deprecates, coldStorage: coldStorage))
     }
     @inlinable package static func deleteNamespace(id: String = "") -> Self {
         .deleteNamespace(.init(id: id))
@@ -716,7 +788,34 @@ extension ExecutionCommand {
     @inlinable package static func reportTrouble(run: LogIndex = 0, epoch: Epoch = 0, trouble: Trouble? = nil, position: UInt32 = 0) -> Self {
         .reportTrouble(.init(run: run, epoch: epoch, trouble: trouble, position: position))
     }
+    @inlinable package static func expireRuns(marker: String = "", generation: UInt64 = 0, milliseconds: Int64 = 0, lastRun: LogIndex = 0) -> Self {
+        .expireRuns(.init(marker: marker, generation: generation, milliseconds: milliseconds, lastRun: lastRun))
+    }
     @inlinable package static func limitNamespace(limits: [String: Int64] = [:], storedByteCount: Int64 = 0) -> Self {
         .limitNamespace(.init(limits: limits, storedByteCount: storedByteCount))
+    }
+    @inlinable package static func importSchedule(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil) -> Self {
+        .importSchedule(.init(scheduleID: scheduleID, conflictToken: conflictToken, state: state, info: info, cursorSeconds: cursorSeconds, running: running, outcome: outcome))
+    }
+    @inlinable package static func beginImport(id: String = "", source: String = "", query: String = "", closesNamespace: Bool = false, sourceRetentionMilliseconds: Int64 = 0) -> Self {
+        .beginImport(.init(id: id, source: source, query: query, closesNamespace: closesNamespace, sourceRetentionMilliseconds: sourceRetentionMilliseconds))
+    }
+    @inlinable package static func updateImport(epoch: Epoch = 0, phase: JournalPhase = .unspecified, notes: [JournalNote] = []) -> Self {
+        .updateImport(.init(epoch: epoch, phase: phase, notes: notes))
+    }
+    @inlinable package static func importRun(epoch: Epoch = 0, execution: Temporal.WorkflowExecution, stage: RunStage = .free, content: [UInt8] = [], pieceID: String = "", pieceByteCount: UInt64 = 0) -> Self {
+        .importRun(.init(epoch: epoch, execution: execution, stage: stage, content: content, pieceID: pieceID, pieceByteCount: pieceByteCount))
+    }
+    @inlinable package static func markRun(epoch: Epoch = 0, execution: Temporal.WorkflowExecution, stage: RunStage = .free, problem: String = "") -> Self {
+        .markRun(.init(epoch: epoch, execution: execution, stage: stage, problem: problem))
+    }
+    @inlinable package static func holdRun(execution: Temporal.WorkflowExecution, holder: String = "", isForced: Bool = false) -> Self {
+        .holdRun(.init(execution: execution, holder: holder, isForced: isForced))
+    }
+    @inlinable package static func releaseRun(execution: Temporal.WorkflowExecution, importID: String = "") -> Self {
+        .releaseRun(.init(execution: execution, importID: importID))
+    }
+    @inlinable package static func discardRun(execution: Temporal.WorkflowExecution, importID: String = "") -> Self {
+        .discardRun(.init(execution: execution, importID: importID))
     }
 }

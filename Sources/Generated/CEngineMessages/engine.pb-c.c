@@ -475,6 +475,96 @@ void   raftoral__engine__namespace_record__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__namespace_record__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__cold_storage__init
+                     (Raftoral__Engine__ColdStorage         *message)
+{
+  static const Raftoral__Engine__ColdStorage init_value = RAFTORAL__ENGINE__COLD_STORAGE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__cold_storage__get_packed_size
+                     (const Raftoral__Engine__ColdStorage *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__cold_storage__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__cold_storage__pack
+                     (const Raftoral__Engine__ColdStorage *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__cold_storage__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__cold_storage__pack_to_buffer
+                     (const Raftoral__Engine__ColdStorage *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__cold_storage__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ColdStorage *
+       raftoral__engine__cold_storage__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ColdStorage *)
+     protobuf_c_message_unpack (&raftoral__engine__cold_storage__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__cold_storage__free_unpacked
+                     (Raftoral__Engine__ColdStorage *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__cold_storage__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__expire_runs__init
+                     (Raftoral__Engine__ExpireRuns         *message)
+{
+  static const Raftoral__Engine__ExpireRuns init_value = RAFTORAL__ENGINE__EXPIRE_RUNS__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__expire_runs__get_packed_size
+                     (const Raftoral__Engine__ExpireRuns *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__expire_runs__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__expire_runs__pack
+                     (const Raftoral__Engine__ExpireRuns *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__expire_runs__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__expire_runs__pack_to_buffer
+                     (const Raftoral__Engine__ExpireRuns *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__expire_runs__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ExpireRuns *
+       raftoral__engine__expire_runs__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ExpireRuns *)
+     protobuf_c_message_unpack (&raftoral__engine__expire_runs__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__expire_runs__free_unpacked
+                     (Raftoral__Engine__ExpireRuns *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__expire_runs__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__run_limits__init
                      (Raftoral__Engine__RunLimits         *message)
 {
@@ -3604,7 +3694,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[62] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[71] =
 {
   {
     "start",
@@ -4350,6 +4440,114 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "begin_import",
+    180,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, begin_import),
+    &raftoral__engine__begin_import__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "update_import",
+    181,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, update_import),
+    &raftoral__engine__update_import__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "import_run",
+    182,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, import_run),
+    &raftoral__engine__import_run__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "mark_run",
+    183,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, mark_run),
+    &raftoral__engine__mark_run__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "hold_run",
+    184,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, hold_run),
+    &raftoral__engine__hold_run__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "release_run",
+    185,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, release_run),
+    &raftoral__engine__release_run__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "discard_run",
+    186,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, discard_run),
+    &raftoral__engine__discard_run__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "import_schedule",
+    190,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, import_schedule),
+    &raftoral__engine__import_schedule__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expire_runs",
+    200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, expire_runs),
+    &raftoral__engine__expire_runs__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -4359,6 +4557,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   35,   /* field[35] = advance_schedule */
   25,   /* field[25] = announce_query */
   41,   /* field[41] = batch_step */
+  62,   /* field[62] = begin_import */
   2,   /* field[2] = cancel */
   47,   /* field[47] = cancel_standalone_activity */
   57,   /* field[57] = cancel_standalone_operation */
@@ -4373,13 +4572,19 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   49,   /* field[49] = delete_standalone_activity */
   59,   /* field[59] = delete_standalone_operation */
   44,   /* field[44] = deployment */
+  68,   /* field[68] = discard_run */
   10,   /* field[10] = end_activity */
   42,   /* field[42] = end_batch */
   39,   /* field[39] = end_count */
   52,   /* field[52] = end_nexus_attempt */
+  70,   /* field[70] = expire_runs */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
+  66,   /* field[66] = hold_run */
+  64,   /* field[64] = import_run */
+  69,   /* field[69] = import_schedule */
   61,   /* field[61] = limit_namespace */
+  65,   /* field[65] = mark_run */
   30,   /* field[30] = park */
   33,   /* field[33] = patch_schedule */
   54,   /* field[54] = pause */
@@ -4388,6 +4593,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   24,   /* field[24] = raise_level */
   20,   /* field[20] = reclaim_task */
   26,   /* field[26] = register_namespace */
+  67,   /* field[67] = release_run */
   43,   /* field[43] = report_trouble */
   60,   /* field[60] = resend_callbacks */
   15,   /* field[15] = reset */
@@ -4412,10 +4618,11 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   55,   /* field[55] = unpause */
   17,   /* field[17] = unpause_activity */
   14,   /* field[14] = update */
+  63,   /* field[63] = update_import */
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[9 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[12 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -4426,7 +4633,10 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 110, 56 },
   { 150, 60 },
   { 170, 61 },
-  { 0, 62 }
+  { 180, 62 },
+  { 190, 69 },
+  { 200, 70 },
+  { 0, 71 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -4436,10 +4646,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  62,
+  71,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  9,  raftoral__engine__execution_command__number_ranges,
+  12,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5268,7 +5478,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[15] =
 {
   {
     "number",
@@ -5426,13 +5636,39 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "journal",
+    185,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, journal),
+    &raftoral__engine__import_journal__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cold_storage",
+    200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__NamespaceRecord, cold_box_case),
+    offsetof(Raftoral__Engine__NamespaceRecord, cold_storage),
+    &raftoral__engine__cold_storage__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
+  14,   /* field[14] = cold_storage */
   6,   /* field[6] = data */
   3,   /* field[3] = deprecated */
   4,   /* field[4] = description */
   8,   /* field[8] = expired_milliseconds */
   2,   /* field[2] = id */
+  13,   /* field[13] = journal */
   11,   /* field[11] = limits */
   1,   /* field[1] = name */
   0,   /* field[0] = number */
@@ -5442,11 +5678,13 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   7,   /* field[7] = retention_milliseconds */
   9,   /* field[9] = search_attributes */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 170, 11 },
-  { 0, 13 }
+  { 185, 13 },
+  { 200, 14 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -5456,11 +5694,191 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  13,
+  15,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  2,  raftoral__engine__namespace_record__number_ranges,
+  4,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__cold_storage__field_descriptors[6] =
+{
+  {
+    "is_on",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ColdStorage, is_on),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "location",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ColdStorage, location),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "folder",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ColdStorage, folder),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "marker",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ColdStorage, marker),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ColdStorage, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_run",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ColdStorage, last_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__cold_storage__field_indices_by_name[] = {
+  2,   /* field[2] = folder */
+  4,   /* field[4] = generation */
+  0,   /* field[0] = is_on */
+  5,   /* field[5] = last_run */
+  1,   /* field[1] = location */
+  3,   /* field[3] = marker */
+};
+static const ProtobufCIntRange raftoral__engine__cold_storage__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__cold_storage__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ColdStorage",
+  "ColdStorage",
+  "Raftoral__Engine__ColdStorage",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ColdStorage),
+  6,
+  raftoral__engine__cold_storage__field_descriptors,
+  raftoral__engine__cold_storage__field_indices_by_name,
+  1,  raftoral__engine__cold_storage__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__cold_storage__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__expire_runs__field_descriptors[4] =
+{
+  {
+    "marker",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExpireRuns, marker),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExpireRuns, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "milliseconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExpireRuns, milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_run",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExpireRuns, last_run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__expire_runs__field_indices_by_name[] = {
+  1,   /* field[1] = generation */
+  3,   /* field[3] = last_run */
+  0,   /* field[0] = marker */
+  2,   /* field[2] = milliseconds */
+};
+static const ProtobufCIntRange raftoral__engine__expire_runs__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__expire_runs__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ExpireRuns",
+  "ExpireRuns",
+  "Raftoral__Engine__ExpireRuns",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ExpireRuns),
+  4,
+  raftoral__engine__expire_runs__field_descriptors,
+  raftoral__engine__expire_runs__field_indices_by_name,
+  1,  raftoral__engine__expire_runs__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__expire_runs__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__run_limits__field_descriptors[6] =
@@ -7022,7 +7440,7 @@ const ProtobufCMessageDescriptor raftoral__engine__update_namespace__data_entry_
   (ProtobufCMessageInit) raftoral__engine__update_namespace__data_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__field_descriptors[6] =
 {
   {
     "description",
@@ -7084,18 +7502,32 @@ static const ProtobufCFieldDescriptor raftoral__engine__update_namespace__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "cold_storage",
+    200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__UpdateNamespace, cold_storage),
+    &raftoral__engine__cold_storage__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__update_namespace__field_indices_by_name[] = {
+  5,   /* field[5] = cold_storage */
   2,   /* field[2] = data */
   4,   /* field[4] = deprecates */
   0,   /* field[0] = description */
   1,   /* field[1] = owner_email */
   3,   /* field[3] = retention_milliseconds */
 };
-static const ProtobufCIntRange raftoral__engine__update_namespace__number_ranges[1 + 1] =
+static const ProtobufCIntRange raftoral__engine__update_namespace__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 200, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor =
 {
@@ -7105,10 +7537,10 @@ const ProtobufCMessageDescriptor raftoral__engine__update_namespace__descriptor 
   "Raftoral__Engine__UpdateNamespace",
   "raftoral.engine",
   sizeof(Raftoral__Engine__UpdateNamespace),
-  5,
+  6,
   raftoral__engine__update_namespace__field_descriptors,
   raftoral__engine__update_namespace__field_indices_by_name,
-  1,  raftoral__engine__update_namespace__number_ranges,
+  2,  raftoral__engine__update_namespace__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__update_namespace__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9221,7 +9653,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[61] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[62] =
 {
   {
     "run_id",
@@ -9955,6 +10387,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "transfer",
+    180,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, transfer),
+    &raftoral__engine__run_transfer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -10013,13 +10457,14 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   2,   /* field[2] = status */
   7,   /* field[7] = sticky */
   11,   /* field[11] = timers */
+  61,   /* field[61] = transfer */
   46,   /* field[46] = transition_count */
   45,   /* field[45] = trouble */
   24,   /* field[24] = updates */
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[10 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[11 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -10031,7 +10476,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 110, 56 },
   { 160, 57 },
   { 170, 60 },
-  { 0, 61 }
+  { 180, 61 },
+  { 0, 62 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -10041,10 +10487,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  61,
+  62,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  10,  raftoral__engine__execution_state__number_ranges,
+  11,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

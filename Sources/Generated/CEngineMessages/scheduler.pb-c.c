@@ -232,6 +232,51 @@ void   raftoral__engine__advance_schedule__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__advance_schedule__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__import_schedule__init
+                     (Raftoral__Engine__ImportSchedule         *message)
+{
+  static const Raftoral__Engine__ImportSchedule init_value = RAFTORAL__ENGINE__IMPORT_SCHEDULE__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__import_schedule__get_packed_size
+                     (const Raftoral__Engine__ImportSchedule *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__import_schedule__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__import_schedule__pack
+                     (const Raftoral__Engine__ImportSchedule *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__import_schedule__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__import_schedule__pack_to_buffer
+                     (const Raftoral__Engine__ImportSchedule *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__import_schedule__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__ImportSchedule *
+       raftoral__engine__import_schedule__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__ImportSchedule *)
+     protobuf_c_message_unpack (&raftoral__engine__import_schedule__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__import_schedule__free_unpacked
+                     (Raftoral__Engine__ImportSchedule *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__import_schedule__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__set_time_zone__init
                      (Raftoral__Engine__SetTimeZone         *message)
 {
@@ -1046,6 +1091,122 @@ const ProtobufCMessageDescriptor raftoral__engine__advance_schedule__descriptor 
   raftoral__engine__advance_schedule__field_indices_by_name,
   1,  raftoral__engine__advance_schedule__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__advance_schedule__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__import_schedule__field_descriptors[7] =
+{
+  {
+    "schedule_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportSchedule, schedule_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "conflict_token",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportSchedule, conflict_token),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportSchedule, state),
+    &temporal__api__schedule__v1__schedule_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "info",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportSchedule, info),
+    &temporal__api__schedule__v1__schedule_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cursor_seconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportSchedule, cursor_seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "running",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportSchedule, running),
+    &raftoral__engine__scheduled_run__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outcome",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ImportSchedule, outcome),
+    &raftoral__engine__schedule_outcome__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__import_schedule__field_indices_by_name[] = {
+  1,   /* field[1] = conflict_token */
+  4,   /* field[4] = cursor_seconds */
+  3,   /* field[3] = info */
+  6,   /* field[6] = outcome */
+  5,   /* field[5] = running */
+  0,   /* field[0] = schedule_id */
+  2,   /* field[2] = state */
+};
+static const ProtobufCIntRange raftoral__engine__import_schedule__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__import_schedule__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.ImportSchedule",
+  "ImportSchedule",
+  "Raftoral__Engine__ImportSchedule",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__ImportSchedule),
+  7,
+  raftoral__engine__import_schedule__field_descriptors,
+  raftoral__engine__import_schedule__field_indices_by_name,
+  1,  raftoral__engine__import_schedule__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__import_schedule__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__set_time_zone__field_descriptors[1] =

@@ -1633,7 +1633,7 @@ const ProtobufCMessageDescriptor raftoral__namespace_usage__descriptor =
   (ProtobufCMessageInit) raftoral__namespace_usage__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[20] =
+static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[21] =
 {
   {
     "reason",
@@ -1875,6 +1875,18 @@ static const ProtobufCFieldDescriptor raftoral__problem__field_descriptors[20] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deadline_milliseconds",
+    160,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Problem, deadline_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__problem__field_indices_by_name[] = {
   10,   /* field[10] = activity_type */
@@ -1882,6 +1894,7 @@ static const unsigned raftoral__problem__field_indices_by_name[] = {
   14,   /* field[14] = build_id */
   11,   /* field[11] = cause */
   2,   /* field[2] = count */
+  20,   /* field[20] = deadline_milliseconds */
   12,   /* field[12] = failure_message */
   17,   /* field[17] = is_of_activities */
   18,   /* field[18] = is_of_operations */
@@ -1898,13 +1911,14 @@ static const unsigned raftoral__problem__field_indices_by_name[] = {
   15,   /* field[15] = workflow_id */
   7,   /* field[7] = workflow_types */
 };
-static const ProtobufCIntRange raftoral__problem__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__problem__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 70, 17 },
   { 95, 18 },
   { 150, 19 },
-  { 0, 20 }
+  { 160, 20 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raftoral__problem__descriptor =
 {
@@ -1914,10 +1928,10 @@ const ProtobufCMessageDescriptor raftoral__problem__descriptor =
   "Raftoral__Problem",
   "raftoral",
   sizeof(Raftoral__Problem),
-  20,
+  21,
   raftoral__problem__field_descriptors,
   raftoral__problem__field_indices_by_name,
-  4,  raftoral__problem__number_ranges,
+  5,  raftoral__problem__number_ranges,
   (ProtobufCMessageInit) raftoral__problem__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -3884,7 +3898,7 @@ const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor 
   (ProtobufCMessageInit) raftoral__get_node_report_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[27] =
+static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[29] =
 {
   { "WAIT_REASON_UNSPECIFIED", "RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED", 0 },
   { "WAIT_REASON_NO_WORKER", "RAFTORAL__WAIT_REASON__WAIT_REASON_NO_WORKER", 1 },
@@ -3913,11 +3927,13 @@ static const ProtobufCEnumValue raftoral__wait_reason__enum_values_by_number[27]
   { "WAIT_REASON_NEAR_LIMIT", "RAFTORAL__WAIT_REASON__WAIT_REASON_NEAR_LIMIT", 155 },
   { "WAIT_REASON_TERMINATED", "RAFTORAL__WAIT_REASON__WAIT_REASON_TERMINATED", 156 },
   { "WAIT_REASON_QUOTA", "RAFTORAL__WAIT_REASON__WAIT_REASON_QUOTA", 157 },
+  { "WAIT_REASON_HELD", "RAFTORAL__WAIT_REASON__WAIT_REASON_HELD", 160 },
+  { "WAIT_REASON_IMPORT", "RAFTORAL__WAIT_REASON__WAIT_REASON_IMPORT", 161 },
 };
 static const ProtobufCIntRange raftoral__wait_reason__value_ranges[] = {
-{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{0, 27}
+{0, 0},{80, 14},{90, 17},{95, 18},{150, 19},{160, 27},{0, 29}
 };
-static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[27] =
+static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[29] =
 {
   { "WAIT_REASON_ACTIVITY", 8 },
   { "WAIT_REASON_ACTIVITY_FAILS", 3 },
@@ -3927,6 +3943,8 @@ static const ProtobufCEnumValueIndex raftoral__wait_reason__enum_values_by_name[
   { "WAIT_REASON_CHILD", 10 },
   { "WAIT_REASON_DEADLOCK", 22 },
   { "WAIT_REASON_DELAYED_START", 12 },
+  { "WAIT_REASON_HELD", 27 },
+  { "WAIT_REASON_IMPORT", 28 },
   { "WAIT_REASON_LIMIT", 5 },
   { "WAIT_REASON_MESSAGE_LIMIT", 19 },
   { "WAIT_REASON_NEAR_LIMIT", 24 },
@@ -3954,11 +3972,11 @@ const ProtobufCEnumDescriptor raftoral__wait_reason__descriptor =
   "WaitReason",
   "Raftoral__WaitReason",
   "raftoral",
-  27,
+  29,
   raftoral__wait_reason__enum_values_by_number,
-  27,
+  29,
   raftoral__wait_reason__enum_values_by_name,
-  5,
+  6,
   raftoral__wait_reason__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };

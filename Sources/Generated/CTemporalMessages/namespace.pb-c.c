@@ -620,7 +620,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__d
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_config__field_descriptors[4] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_config__field_descriptors[5] =
 {
   {
     "workflow_execution_retention_ttl",
@@ -659,6 +659,18 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_co
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "history_archival_uri",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceConfig, history_archival_uri),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "visibility_archival_state",
     5,
     PROTOBUF_C_LABEL_NONE,
@@ -674,14 +686,14 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_co
 static const unsigned temporal__api__namespace__v1__namespace_config__field_indices_by_name[] = {
   1,   /* field[1] = bad_binaries */
   2,   /* field[2] = history_archival_state */
-  3,   /* field[3] = visibility_archival_state */
+  3,   /* field[3] = history_archival_uri */
+  4,   /* field[4] = visibility_archival_state */
   0,   /* field[0] = workflow_execution_retention_ttl */
 };
-static const ProtobufCIntRange temporal__api__namespace__v1__namespace_config__number_ranges[2 + 1] =
+static const ProtobufCIntRange temporal__api__namespace__v1__namespace_config__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 5, 3 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_config__descriptor =
 {
@@ -691,10 +703,10 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_config_
   "Temporal__Api__Namespace__V1__NamespaceConfig",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceConfig),
-  4,
+  5,
   temporal__api__namespace__v1__namespace_config__field_descriptors,
   temporal__api__namespace__v1__namespace_config__field_indices_by_name,
-  2,  temporal__api__namespace__v1__namespace_config__number_ranges,
+  1,  temporal__api__namespace__v1__namespace_config__number_ranges,
   (ProtobufCMessageInit) temporal__api__namespace__v1__namespace_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

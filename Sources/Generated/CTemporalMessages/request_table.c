@@ -975,9 +975,9 @@ static const raftoral_field_rule namespace_NamespaceConfig_fields[8] = {
     [1] = {.name = "workflow_execution_retention_ttl", .form = RAFTORAL_FORM_DURATION, .limit = UINT32_MAX},
     [2] = {.name = "bad_binaries", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &namespace_BadBinaries},
     [3] = {.name = "history_archival_state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
-    [4] = {.name = "history_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "archival"},
+    [4] = {.name = "history_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [5] = {.name = "visibility_archival_state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
-    [6] = {.name = "visibility_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "archival"},
+    [6] = {.name = "visibility_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "visibility archival"},
     [7] = {.name = "custom_search_attribute_aliases", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "aliases of search attributes"},
 };
 static const raftoral_message_type namespace_NamespaceConfig = {"temporal.api.namespace.v1.NamespaceConfig", namespace_NamespaceConfig_fields, 8};
@@ -2144,9 +2144,9 @@ static const raftoral_field_rule workflowservice_RegisterNamespaceRequest_fields
     [8] = {.name = "security_token", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [9] = {.name = "is_global_namespace", .form = RAFTORAL_FORM_VARINT, .limit = 0, .missing_feature = "replication between clusters"},
     [10] = {.name = "history_archival_state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
-    [11] = {.name = "history_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "archival"},
+    [11] = {.name = "history_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 1000},
     [12] = {.name = "visibility_archival_state", .form = RAFTORAL_FORM_VARINT, .limit = UINT32_MAX},
-    [13] = {.name = "visibility_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "archival"},
+    [13] = {.name = "visibility_archival_uri", .form = RAFTORAL_FORM_TEXT, .limit = 0, .missing_feature = "visibility archival"},
 };
 static const raftoral_message_type workflowservice_RegisterNamespaceRequest = {"temporal.api.workflowservice.v1.RegisterNamespaceRequest", workflowservice_RegisterNamespaceRequest_fields, 14};
 
@@ -2872,7 +2872,7 @@ static const raftoral_public_call calls[] = {
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistory", &workflowservice_GetWorkflowExecutionHistoryRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/GetWorkflowExecutionHistoryReverse", &workflowservice_GetWorkflowExecutionHistoryReverseRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListActivityExecutions", &workflowservice_ListActivityExecutionsRequest, NULL},
-    {"/temporal.api.workflowservice.v1.WorkflowService/ListArchivedWorkflowExecutions", NULL, "archival"},
+    {"/temporal.api.workflowservice.v1.WorkflowService/ListArchivedWorkflowExecutions", NULL, "visibility archival"},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListBatchOperations", &workflowservice_ListBatchOperationsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListClosedWorkflowExecutions", &workflowservice_ListClosedWorkflowExecutionsRequest, NULL},
     {"/temporal.api.workflowservice.v1.WorkflowService/ListDeployments", NULL, "versioning by build ids"},

@@ -6748,7 +6748,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_na
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__register_namespace_request__data_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__register_namespace_request__field_descriptors[9] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__register_namespace_request__field_descriptors[10] =
 {
   {
     "namespace",
@@ -6847,6 +6847,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__regist
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "history_archival_uri",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest, history_archival_uri),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "visibility_archival_state",
     12,
     PROTOBUF_C_LABEL_NONE,
@@ -6865,17 +6877,17 @@ static const unsigned temporal__api__workflowservice__v1__register_namespace_req
   6,   /* field[6] = data */
   1,   /* field[1] = description */
   7,   /* field[7] = history_archival_state */
+  8,   /* field[8] = history_archival_uri */
   0,   /* field[0] = namespace */
   2,   /* field[2] = owner_email */
-  8,   /* field[8] = visibility_archival_state */
+  9,   /* field[9] = visibility_archival_state */
   3,   /* field[3] = workflow_execution_retention_period */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__register_namespace_request__number_ranges[3 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__register_namespace_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 10, 7 },
-  { 12, 8 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_namespace_request__descriptor =
 {
@@ -6885,10 +6897,10 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__register_na
   "Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest),
-  9,
+  10,
   temporal__api__workflowservice__v1__register_namespace_request__field_descriptors,
   temporal__api__workflowservice__v1__register_namespace_request__field_indices_by_name,
-  3,  temporal__api__workflowservice__v1__register_namespace_request__number_ranges,
+  2,  temporal__api__workflowservice__v1__register_namespace_request__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__register_namespace_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8073,7 +8085,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__signal_with
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__signal_with_start_workflow_execution_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_descriptors[3] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_descriptors[4] =
 {
   {
     "history",
@@ -8100,6 +8112,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_wo
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "archived",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse, archived),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "propagated_nexus_serialization_context",
     5,
     PROTOBUF_C_LABEL_NONE,
@@ -8113,16 +8137,16 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_wo
   },
 };
 static const unsigned temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_indices_by_name[] = {
+  2,   /* field[2] = archived */
   0,   /* field[0] = history */
   1,   /* field[1] = next_page_token */
-  2,   /* field[2] = propagated_nexus_serialization_context */
+  3,   /* field[3] = propagated_nexus_serialization_context */
 };
-static const ProtobufCIntRange temporal__api__workflowservice__v1__get_workflow_execution_history_response__number_ranges[3 + 1] =
+static const ProtobufCIntRange temporal__api__workflowservice__v1__get_workflow_execution_history_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 3, 1 },
-  { 5, 2 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor =
 {
@@ -8132,14 +8156,14 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflo
   "Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse),
-  3,
+  4,
   temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_descriptors,
   temporal__api__workflowservice__v1__get_workflow_execution_history_response__field_indices_by_name,
-  3,  temporal__api__workflowservice__v1__get_workflow_execution_history_response__number_ranges,
+  2,  temporal__api__workflowservice__v1__get_workflow_execution_history_response__number_ranges,
   (ProtobufCMessageInit) temporal__api__workflowservice__v1__get_workflow_execution_history_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_request__field_descriptors[7] =
 {
   {
     "namespace",
@@ -8213,6 +8237,18 @@ static const ProtobufCFieldDescriptor temporal__api__workflowservice__v1__get_wo
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "skip_archival",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest, skip_archival),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned temporal__api__workflowservice__v1__get_workflow_execution_history_request__field_indices_by_name[] = {
   1,   /* field[1] = execution */
@@ -8220,12 +8256,13 @@ static const unsigned temporal__api__workflowservice__v1__get_workflow_execution
   2,   /* field[2] = maximum_page_size */
   0,   /* field[0] = namespace */
   3,   /* field[3] = next_page_token */
+  6,   /* field[6] = skip_archival */
   4,   /* field[4] = wait_new_event */
 };
 static const ProtobufCIntRange temporal__api__workflowservice__v1__get_workflow_execution_history_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflow_execution_history_request__descriptor =
 {
@@ -8235,7 +8272,7 @@ const ProtobufCMessageDescriptor temporal__api__workflowservice__v1__get_workflo
   "Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest",
   "temporal.api.workflowservice.v1",
   sizeof(Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest),
-  6,
+  7,
   temporal__api__workflowservice__v1__get_workflow_execution_history_request__field_descriptors,
   temporal__api__workflowservice__v1__get_workflow_execution_history_request__field_indices_by_name,
   1,  temporal__api__workflowservice__v1__get_workflow_execution_history_request__number_ranges,

@@ -11,6 +11,10 @@ import RaftoralTemporalMessages
 /// Every message, for tests.
 package enum AllEngineMessages {
     package static let types: [any ProtobufMessage.Type] = [
+        ImportJournal.self,
+        JournalNote.self,
+        RunTransfer.self,
+        ImportContent.self,
         NexusOutcome.self,
         NexusAttempts.self,
         PendingOperation.self,
@@ -39,6 +43,7 @@ package enum AllEngineMessages {
         FormerRun.self,
         MachineState.self,
         NamespaceRecord.self,
+        ColdStorage.self,
         RunLimits.self,
         QueueSettings.self,
         Slot.self,

@@ -194,7 +194,25 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     /// Likewise.
     case reportTrouble(ExecutionCommand.ReportTrouble)
     /// From protocol level 8 on.
+    case expireRuns(ExecutionCommand.ExpireRuns)
+    /// From protocol level 8 on.
     case limitNamespace(ExecutionCommand.LimitNamespace)
+    /// Likewise.
+    case importSchedule(ExecutionCommand.ImportSchedule)
+    /// Likewise.
+    case beginImport(ExecutionCommand.BeginImport)
+    /// Likewise.
+    case updateImport(ExecutionCommand.UpdateImport)
+    /// Likewise.
+    case importRun(ExecutionCommand.ImportRun)
+    /// Likewise.
+    case markRun(ExecutionCommand.MarkRun)
+    /// Likewise.
+    case holdRun(ExecutionCommand.HoldRun)
+    /// Likewise.
+    case releaseRun(ExecutionCommand.ReleaseRun)
+    /// Likewise.
+    case discardRun(ExecutionCommand.DiscardRun)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -273,13 +291,31 @@ extension ExecutionCommand: ProtobufMessage {
         case 44: self = .batchStep(try FieldReader.present(raw.pointee.batch_step, "raftoral.engine.ExecutionCommand.batch_step"))
         case 45: self = .endBatch(try FieldReader.present(raw.pointee.end_batch, "raftoral.engine.ExecutionCommand.end_batch"))
         case 46: self = .reportTrouble(try FieldReader.present(raw.pointee.report_trouble, "raftoral.engine.ExecutionCommand.report_trouble"))
+        case 200: self = .expireRuns(try FieldReader.present(raw.pointee.expire_runs, "raftoral.engine.ExecutionCommand.expire_runs"))
         case 170: self = .limitNamespace(try FieldReader.present(raw.pointee.limit_namespace, "raftoral.engine.ExecutionCommand.limit_namespace"))
+        case 190: self = .importSchedule(try FieldReader.present(raw.pointee.import_schedule, "raftoral.engine.ExecutionCommand.import_schedule"))
+        case 180: self = .beginImport(try FieldReader.present(raw.pointee.begin_import, "raftoral.engine.ExecutionCommand.begin_import"))
+        case 181: self = .updateImport(try FieldReader.present(raw.pointee.update_import, "raftoral.engine.ExecutionCommand.update_import"))
+        case 182: self = .importRun(try FieldReader.present(raw.pointee.import_run, "raftoral.engine.ExecutionCommand.import_run"))
+        case 183: self = .markRun(try FieldReader.present(raw.pointee.mark_run, "raftoral.engine.ExecutionCommand.mark_run"))
+        case 184: self = .holdRun(try FieldReader.present(raw.pointee.hold_run, "raftoral.engine.ExecutionCommand.hold_run"))
+        case 185: self = .releaseRun(try FieldReader.present(raw.pointee.release_run, "raftoral.engine.ExecutionCommand.release_run"))
+        case 186: self = .discardRun(try FieldReader.present(raw.pointee.discard_run, "raftoral.engine.ExecutionCommand.discard_run"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
 
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .expireRuns(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }
+        case .importSchedule(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(190, since: mark) }
+        case .discardRun(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(186, since: mark) }
+        case .releaseRun(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(185, since: mark) }
+        case .holdRun(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(184, since: mark) }
+        case .markRun(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(183, since: mark) }
+        case .importRun(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(182, since: mark) }
+        case .updateImport(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(181, since: mark) }
+        case .beginImport(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) }
         case .limitNamespace(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(170, since: mark) }
         case .resendCallbacks(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(150, since: mark) }
         case .deleteStandaloneOperation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(113, since: mark) }
@@ -765,18 +801,20 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var data: [String: String]
     /// 0: ended runs stay.
     public var retentionMilliseconds: Int64
+    /// From protocol level 8 on.
+    public var journal: ImportJournal?
     /// Runs that ended before had expired when the retention was last changed.
     public var expiredMilliseconds: Int64
     public var searchAttributes: [String: Temporal.IndexedValueType]
     /// In the order of their kinds and names.
     public var queues: [QueueSettings]
-    /// From protocol level 8 on.
-    /// the quotas and limits that an admin has set, by their names.
+    public var coldBox: ColdBox?
+    /// The quotas and limits that an admin has set, by their names.
     public var limits: [String: Int64]
     /// Of its histories, when they last crossed the quota or a limit was set.
     public var reportedByteCount: Int64
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], limits: [String: Int64] = [:], reportedByteCount: Int64 = 0) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0) {
         self.number = number
         self.name = name
         self.id = id
@@ -785,11 +823,19 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.ownerEmail = ownerEmail
         self.data = data
         self.retentionMilliseconds = retentionMilliseconds
+        self.journal = journal
         self.expiredMilliseconds = expiredMilliseconds
         self.searchAttributes = searchAttributes
         self.queues = queues
+        self.coldBox = coldBox
         self.limits = limits
         self.reportedByteCount = reportedByteCount
+    }
+}
+
+extension NamespaceRecord {
+    public indirect enum ColdBox: Equatable, Sendable {
+        case coldStorage(ColdStorage)
     }
 }
 
@@ -816,14 +862,21 @@ extension NamespaceRecord: ProtobufMessage {
             ownerEmail: try FieldReader.text(raw.pointee.owner_email, "raftoral.engine.NamespaceRecord.owner_email"),
             data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.data"), try FieldReader.text(entry.pointee.value, "raftoral.engine.NamespaceRecord.data")) },
             retentionMilliseconds: raw.pointee.retention_milliseconds,
+            journal: try FieldReader.message(raw.pointee.journal),
             expiredMilliseconds: raw.pointee.expired_milliseconds,
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.search_attributes"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) },
             queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") },
+            coldBox: try ColdBox.load(raw),
             limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.limits"), entry.pointee.value) },
             reportedByteCount: raw.pointee.reported_byte_count)
     }
 
     public func write(to writer: inout FieldWriter) {
+        switch self.coldBox {
+        case .coldStorage(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }
+        default: break
+        }
+        if let value = self.journal { do { let mark = writer.count; value.write(to: &writer); writer.header(185, since: mark) } }
         if self.reportedByteCount != 0 { writer.varint(171, UInt64(truncatingIfNeeded: self.reportedByteCount)) }
         if !self.limits.isEmpty { for (key, element) in FieldWriter.descending(self.limits) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(170, since: entry) } }
         for element in self.queues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(11, since: mark) } }
@@ -837,6 +890,108 @@ extension NamespaceRecord: ProtobufMessage {
         if !self.id.isEmpty { writer.text(3, self.id) }
         if !self.name.isEmpty { writer.text(2, self.name) }
         if self.number != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.number)) }
+    }
+}
+
+extension NamespaceRecord.ColdBox {
+    static func load(_ raw: UnsafeMutablePointer<NamespaceRecord.Raw>) throws(DecodingFailure) -> Self? {
+        switch raw.pointee.cold_box_case.rawValue {
+        case 200: .coldStorage(try FieldReader.present(raw.pointee.cold_storage, "raftoral.engine.NamespaceRecord.cold_storage"))
+        default: nil
+        }
+    }
+}
+
+/// Where the ended runs of a namespace go before its retention deletes them.
+public struct ColdStorage: ComparedByEncoding {
+    public var isOn: Bool
+    public var location: String
+    /// Of the namespace within the location. It never changes.
+    public var folder: String
+    /// The object by which nodes know that they see the right store. Likewise.
+    public var marker: String
+    /// Counts the changes of these settings and of the retention.
+    public var generation: UInt64
+    /// Of the runs that ended at `expired_milliseconds`, those up to this one are exported.
+    public var lastRun: LogIndex
+
+    public init(isOn: Bool = false, location: String = "", folder: String = "", marker: String = "", generation: UInt64 = 0, lastRun: LogIndex = 0) {
+        self.isOn = isOn
+        self.location = location
+        self.folder = folder
+        self.marker = marker
+        self.generation = generation
+        self.lastRun = lastRun
+    }
+}
+
+extension ColdStorage: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__ColdStorage
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__cold_storage__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.ColdStorage" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__cold_storage__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            isOn: raw.pointee.is_on != 0,
+            location: try FieldReader.text(raw.pointee.location, "raftoral.engine.ColdStorage.location"),
+            folder: try FieldReader.text(raw.pointee.folder, "raftoral.engine.ColdStorage.folder"),
+            marker: try FieldReader.text(raw.pointee.marker, "raftoral.engine.ColdStorage.marker"),
+            generation: raw.pointee.generation,
+            lastRun: try FieldReader.identifier(raw.pointee.last_run, "raftoral.engine.ColdStorage.last_run"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.lastRun.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.lastRun.rawValue)) }
+        if self.generation != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.generation)) }
+        if !self.marker.isEmpty { writer.text(4, self.marker) }
+        if !self.folder.isEmpty { writer.text(3, self.folder) }
+        if !self.location.isEmpty { writer.text(2, self.location) }
+        if self.isOn { writer.varint(1, self.isOn ? 1 : 0) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Cold storage has the workflows of the entry's namespace that ended before the time, and those of that time up to the run.
+    public struct ExpireRuns: Equatable, Sendable {
+        public var marker: String
+        public var generation: UInt64
+        public var milliseconds: Int64
+        public var lastRun: LogIndex
+
+        public init(marker: String = "", generation: UInt64 = 0, milliseconds: Int64 = 0, lastRun: LogIndex = 0) {
+            self.marker = marker
+            self.generation = generation
+            self.milliseconds = milliseconds
+            self.lastRun = lastRun
+        }
+    }
+}
+
+extension ExecutionCommand.ExpireRuns: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ExpireRuns
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__expire_runs__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            marker: try FieldReader.text(raw.pointee.marker, "raftoral.engine.ExpireRuns.marker"),
+            generation: raw.pointee.generation,
+            milliseconds: raw.pointee.milliseconds,
+            lastRun: try FieldReader.identifier(raw.pointee.last_run, "raftoral.engine.ExpireRuns.last_run"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.lastRun.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.lastRun.rawValue)) }
+        if self.milliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.milliseconds)) }
+        if self.generation != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.generation)) }
+        if !self.marker.isEmpty { writer.text(1, self.marker) }
     }
 }
 
@@ -1635,13 +1790,16 @@ extension ExecutionCommand {
         /// -1: ended runs stay.
         public var retentionMilliseconds: Int64
         public var deprecates: Bool
+        /// From protocol level 8 on; only its first 4 fields count.
+        public var coldStorage: ColdStorage?
 
-        public init(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false) {
+        public init(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil) {
             self.description = description
             self.ownerEmail = ownerEmail
             self.data = data
             self.retentionMilliseconds = retentionMilliseconds
             self.deprecates = deprecates
+            self.coldStorage = coldStorage
         }
     }
 }
@@ -1656,10 +1814,12 @@ extension ExecutionCommand.UpdateNamespace: ProtobufMapped {
             ownerEmail: try FieldReader.text(raw.pointee.owner_email, "raftoral.engine.UpdateNamespace.owner_email"),
             data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.UpdateNamespace.data"), try FieldReader.text(entry.pointee.value, "raftoral.engine.UpdateNamespace.data")) },
             retentionMilliseconds: raw.pointee.retention_milliseconds,
-            deprecates: raw.pointee.deprecates != 0)
+            deprecates: raw.pointee.deprecates != 0,
+            coldStorage: try FieldReader.message(raw.pointee.cold_storage))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.coldStorage { do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) } }
         if self.deprecates { writer.varint(5, self.deprecates ? 1 : 0) }
         if self.retentionMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.retentionMilliseconds)) }
         if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
@@ -1939,6 +2099,7 @@ extension ExecutionCommand.Reset: ProtobufMapped {
 
 extension ExecutionCommand {
     /// A part of the ForgottenRuns of a reset that are too large for one entry. It has no effect before the reset itself.
+    /// An import brings a large run in the same way.
     public struct ResetPiece: Equatable, Sendable {
         /// As in the reset.
         public var runID: String
@@ -2902,6 +3063,8 @@ public struct ExecutionState: ComparedByEncoding {
     /// Not 0: the slot goes back to the parent, and counts until then.
     public var borrowedIndex: LogIndex
     public var lingeringAttempts: [LingeringAttempt]
+    /// None: it began here, and is not held.
+    public var transfer: RunTransfer?
     /// None: its code has run without a failure the last time.
     public var trouble: Trouble?
     /// The last ones; the run is paused unless the very last is over.
@@ -2916,7 +3079,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -2970,6 +3133,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.lentIndex = lentIndex
         self.borrowedIndex = borrowedIndex
         self.lingeringAttempts = lingeringAttempts
+        self.transfer = transfer
         self.trouble = trouble
         self.pauses = pauses
         self.operations = operations
@@ -3067,6 +3231,7 @@ extension ExecutionState: ProtobufMessage {
             lentIndex: try FieldReader.identifier(raw.pointee.lent_index, "raftoral.engine.ExecutionState.lent_index"),
             borrowedIndex: try FieldReader.identifier(raw.pointee.borrowed_index, "raftoral.engine.ExecutionState.borrowed_index"),
             lingeringAttempts: try FieldReader.list(raw.pointee.n_lingering_attempts, raw.pointee.lingering_attempts) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.lingering_attempts") },
+            transfer: try FieldReader.message(raw.pointee.transfer),
             trouble: try FieldReader.message(raw.pointee.trouble),
             pauses: try FieldReader.list(raw.pointee.n_pauses, raw.pointee.pauses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.pauses") },
             operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ExecutionState.operations") },
@@ -3077,6 +3242,7 @@ extension ExecutionState: ProtobufMessage {
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.transfer { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         switch self.limitsBox {
         case .limits(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(170, since: mark) }
         default: break

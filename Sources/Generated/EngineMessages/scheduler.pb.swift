@@ -202,6 +202,56 @@ extension ExecutionCommand.AdvanceSchedule: ProtobufMapped {
 }
 
 extension ExecutionCommand {
+    /// A paused schedule continues where its original on another cluster has stopped. From protocol level 8 on.
+    public struct ImportSchedule: Equatable, Sendable {
+        public var scheduleID: String
+        public var conflictToken: [UInt8]
+        public var state: Temporal.ScheduleState?
+        /// Its counts and recent actions.
+        public var info: Temporal.ScheduleInfo?
+        public var cursorSeconds: Int64
+        public var running: ScheduledRun?
+        public var outcome: ScheduleOutcome?
+
+        public init(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil) {
+            self.scheduleID = scheduleID
+            self.conflictToken = conflictToken
+            self.state = state
+            self.info = info
+            self.cursorSeconds = cursorSeconds
+            self.running = running
+            self.outcome = outcome
+        }
+    }
+}
+
+extension ExecutionCommand.ImportSchedule: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__ImportSchedule
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__import_schedule__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            scheduleID: try FieldReader.text(raw.pointee.schedule_id, "raftoral.engine.ImportSchedule.schedule_id"),
+            conflictToken: FieldReader.bytes(raw.pointee.conflict_token),
+            state: try FieldReader.message(raw.pointee.state),
+            info: try FieldReader.message(raw.pointee.info),
+            cursorSeconds: raw.pointee.cursor_seconds,
+            running: try FieldReader.message(raw.pointee.running),
+            outcome: try FieldReader.message(raw.pointee.outcome))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.running { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        if self.cursorSeconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.cursorSeconds)) }
+        if let value = self.info { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
+        if let value = self.state { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.conflictToken.isEmpty { writer.bytes(2, self.conflictToken) }
+        if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
+    }
+}
+
+extension ExecutionCommand {
     /// The cluster learns a time zone, or a later release of its rules.
     public struct TimeZone: Equatable, Sendable {
         public var rules: TimeZoneRules

@@ -25,8 +25,12 @@ public enum WaitReason: ProtobufEnum {
     case noHandler
     /// Only a message can wake the run, and it may get no further signal, or no further update.
     case messageLimit
+    /// An import or an export holds the run.
+    case held
     /// Only of problems.
-    /// callbacks to URLs that were given up.
+    /// an import that is unfinished.
+    case `import`
+    /// Callbacks to URLs that were given up.
     case callbackLost
     /// A schedule that starts nothing.
     case scheduleStopped
@@ -88,6 +92,8 @@ public enum WaitReason: ProtobufEnum {
         case 155: self = .nearLimit
         case 156: self = .terminated
         case 157: self = .quota
+        case 160: self = .held
+        case 161: self = .`import`
         default: self = .unrecognized(rawValue)
         }
     }
@@ -121,6 +127,8 @@ public enum WaitReason: ProtobufEnum {
         case .nearLimit: 155
         case .terminated: 156
         case .quota: 157
+        case .held: 160
+        case .`import`: 161
         case .unrecognized(let number): number
         }
     }
@@ -405,11 +413,13 @@ public struct WorkflowProblem: WireMessage {
     public var isOfActivities: Bool
     /// Not empty: the problem is this schedule.
     public var scheduleID: String
+    /// By when an import must be finished; 0: no such time.
+    public var deadlineMilliseconds: Int64
     public var workflowID: String
     /// As Temporal's API has it.
     public var runID: String
 
-    public init(reason: WaitReason = .unspecified, namespace: String = "", count: UInt64 = 0, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, query: String = "", workflowTypes: [String] = [], taskQueue: String = "", similarTaskQueue: String = "", activityType: String = "", cause: String = "", failureMessage: String = "", attempt: Int32 = 0, buildID: String = "", isOfOperations: Bool = false, isOfActivities: Bool = false, scheduleID: String = "", workflowID: String = "", runID: String = "") {
+    public init(reason: WaitReason = .unspecified, namespace: String = "", count: UInt64 = 0, summary: String = "", remedy: String = "", sinceMilliseconds: Int64 = 0, query: String = "", workflowTypes: [String] = [], taskQueue: String = "", similarTaskQueue: String = "", activityType: String = "", cause: String = "", failureMessage: String = "", attempt: Int32 = 0, buildID: String = "", isOfOperations: Bool = false, isOfActivities: Bool = false, scheduleID: String = "", deadlineMilliseconds: Int64 = 0, workflowID: String = "", runID: String = "") {
         self.reason = reason
         self.namespace = namespace
         self.count = count
@@ -428,6 +438,7 @@ public struct WorkflowProblem: WireMessage {
         self.isOfOperations = isOfOperations
         self.isOfActivities = isOfActivities
         self.scheduleID = scheduleID
+        self.deadlineMilliseconds = deadlineMilliseconds
         self.workflowID = workflowID
         self.runID = runID
     }
@@ -466,11 +477,13 @@ extension WorkflowProblem: ProtobufMessage {
             isOfOperations: raw.pointee.is_of_operations != 0,
             isOfActivities: raw.pointee.is_of_activities != 0,
             scheduleID: try FieldReader.text(raw.pointee.schedule_id, "raftoral.Problem.schedule_id"),
+            deadlineMilliseconds: raw.pointee.deadline_milliseconds,
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.Problem.workflow_id"),
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.Problem.run_id"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.deadlineMilliseconds != 0 { writer.varint(160, UInt64(truncatingIfNeeded: self.deadlineMilliseconds)) }
         if !self.scheduleID.isEmpty { writer.text(150, self.scheduleID) }
         if self.isOfOperations { writer.varint(95, self.isOfOperations ? 1 : 0) }
         if self.isOfActivities { writer.varint(70, self.isOfActivities ? 1 : 0) }

@@ -54,7 +54,6 @@ package enum AllOperatorMessages {
         Temporal.NexusOperationExecutionInfo.self,
         Temporal.NexusOperationExecutionListInfo.self,
         Temporal.ScheduleAction.self,
-        Temporal.ScheduleInfo.self,
         Temporal.Schedule.self,
         Temporal.ScheduleListInfo.self,
         Temporal.ScheduleListEntry.self,

@@ -182,12 +182,14 @@ extension Temporal {
         public var workflowExecutionRetentionTtl: Temporal.Duration?
         public var badBinaries: [UInt8]
         public var historyArchivalState: Temporal.ArchivalState
+        public var historyArchivalUri: String
         public var visibilityArchivalState: Temporal.ArchivalState
 
-        public init(workflowExecutionRetentionTtl: Temporal.Duration? = nil, badBinaries: [UInt8] = [], historyArchivalState: Temporal.ArchivalState = .unspecified, visibilityArchivalState: Temporal.ArchivalState = .unspecified) {
+        public init(workflowExecutionRetentionTtl: Temporal.Duration? = nil, badBinaries: [UInt8] = [], historyArchivalState: Temporal.ArchivalState = .unspecified, historyArchivalUri: String = "", visibilityArchivalState: Temporal.ArchivalState = .unspecified) {
             self.workflowExecutionRetentionTtl = workflowExecutionRetentionTtl
             self.badBinaries = badBinaries
             self.historyArchivalState = historyArchivalState
+            self.historyArchivalUri = historyArchivalUri
             self.visibilityArchivalState = visibilityArchivalState
         }
     }
@@ -211,11 +213,13 @@ extension Temporal.NamespaceConfig: ProtobufMessage {
             workflowExecutionRetentionTtl: try FieldReader.message(raw.pointee.workflow_execution_retention_ttl),
             badBinaries: FieldReader.bytes(raw.pointee.bad_binaries),
             historyArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.history_archival_state.rawValue)),
+            historyArchivalUri: try FieldReader.text(raw.pointee.history_archival_uri, "temporal.api.namespace.v1.NamespaceConfig.history_archival_uri"),
             visibilityArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.visibility_archival_state.rawValue)))
     }
 
     public func write(to writer: inout FieldWriter) {
         if self.visibilityArchivalState.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.visibilityArchivalState.rawValue)) }
+        if !self.historyArchivalUri.isEmpty { writer.text(4, self.historyArchivalUri) }
         if self.historyArchivalState.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.historyArchivalState.rawValue)) }
         writer.bytes(2, self.badBinaries)
         if let value = self.workflowExecutionRetentionTtl { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }

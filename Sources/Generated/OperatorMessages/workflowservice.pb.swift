@@ -387,9 +387,10 @@ extension Temporal {
         public var activeClusterName: String
         public var data: [String: String]
         public var historyArchivalState: Temporal.ArchivalState
+        public var historyArchivalUri: String
         public var visibilityArchivalState: Temporal.ArchivalState
 
-        public init(namespace: String = "", description: String = "", ownerEmail: String = "", workflowExecutionRetentionPeriod: Temporal.Duration? = nil, clusters: [Temporal.ClusterReplicationConfig] = [], activeClusterName: String = "", data: [String: String] = [:], historyArchivalState: Temporal.ArchivalState = .unspecified, visibilityArchivalState: Temporal.ArchivalState = .unspecified) {
+        public init(namespace: String = "", description: String = "", ownerEmail: String = "", workflowExecutionRetentionPeriod: Temporal.Duration? = nil, clusters: [Temporal.ClusterReplicationConfig] = [], activeClusterName: String = "", data: [String: String] = [:], historyArchivalState: Temporal.ArchivalState = .unspecified, historyArchivalUri: String = "", visibilityArchivalState: Temporal.ArchivalState = .unspecified) {
             self.namespace = namespace
             self.description = description
             self.ownerEmail = ownerEmail
@@ -398,6 +399,7 @@ extension Temporal {
             self.activeClusterName = activeClusterName
             self.data = data
             self.historyArchivalState = historyArchivalState
+            self.historyArchivalUri = historyArchivalUri
             self.visibilityArchivalState = visibilityArchivalState
         }
     }
@@ -426,11 +428,13 @@ extension Temporal.RegisterNamespaceRequest: ProtobufMessage {
             activeClusterName: try FieldReader.text(raw.pointee.active_cluster_name, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.active_cluster_name"),
             data: try FieldReader.map(raw.pointee.n_data, raw.pointee.data) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.data"), try FieldReader.text(entry.pointee.value, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.data")) },
             historyArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.history_archival_state.rawValue)),
+            historyArchivalUri: try FieldReader.text(raw.pointee.history_archival_uri, "temporal.api.workflowservice.v1.RegisterNamespaceRequest.history_archival_uri"),
             visibilityArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.visibility_archival_state.rawValue)))
     }
 
     public func write(to writer: inout FieldWriter) {
         if self.visibilityArchivalState.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.visibilityArchivalState.rawValue)) }
+        if !self.historyArchivalUri.isEmpty { writer.text(11, self.historyArchivalUri) }
         if self.historyArchivalState.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.historyArchivalState.rawValue)) }
         if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(7, since: entry) } }
         if !self.activeClusterName.isEmpty { writer.text(6, self.activeClusterName) }

@@ -205,6 +205,7 @@ package enum AllTemporalMessages {
         Temporal.TriggerImmediatelyRequest.self,
         Temporal.BackfillRequest.self,
         Temporal.SchedulePatch.self,
+        Temporal.ScheduleInfo.self,
         Temporal.StartNexusOperationExecutionRequest.self,
         Temporal.StartNexusOperationExecutionResponse.self,
         Temporal.PollNexusOperationExecutionRequest.self,

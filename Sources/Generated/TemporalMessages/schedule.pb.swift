@@ -536,3 +536,72 @@ extension Temporal.SchedulePatch: ProtobufMessage {
         if let value = self.triggerImmediately { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
 }
+
+extension Temporal {
+    public struct ScheduleInfo: ComparedByEncoding {
+        public var actionCount: Int64
+        public var missedCatchupWindow: Int64
+        public var overlapSkipped: Int64
+        public var bufferDropped: Int64
+        public var bufferSize: Int64
+        public var runningWorkflows: [Temporal.WorkflowExecution]
+        public var recentActions: [Temporal.ScheduleActionResult]
+        public var futureActionTimes: [Temporal.Timestamp]
+        public var createTime: Temporal.Timestamp?
+        public var updateTime: Temporal.Timestamp?
+
+        public init(actionCount: Int64 = 0, missedCatchupWindow: Int64 = 0, overlapSkipped: Int64 = 0, bufferDropped: Int64 = 0, bufferSize: Int64 = 0, runningWorkflows: [Temporal.WorkflowExecution] = [], recentActions: [Temporal.ScheduleActionResult] = [], futureActionTimes: [Temporal.Timestamp] = [], createTime: Temporal.Timestamp? = nil, updateTime: Temporal.Timestamp? = nil) {
+            self.actionCount = actionCount
+            self.missedCatchupWindow = missedCatchupWindow
+            self.overlapSkipped = overlapSkipped
+            self.bufferDropped = bufferDropped
+            self.bufferSize = bufferSize
+            self.runningWorkflows = runningWorkflows
+            self.recentActions = recentActions
+            self.futureActionTimes = futureActionTimes
+            self.createTime = createTime
+            self.updateTime = updateTime
+        }
+    }
+}
+
+extension Temporal.ScheduleInfo: ProtobufMessage {
+    public typealias Raw = Temporal__Api__Schedule__V1__ScheduleInfo
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { temporal__api__schedule__v1__schedule_info__init(raw) }
+    public static var protobufName: StaticString { "temporal.api.schedule.v1.ScheduleInfo" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { temporal__api__schedule__v1__schedule_info__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            actionCount: raw.pointee.action_count,
+            missedCatchupWindow: raw.pointee.missed_catchup_window,
+            overlapSkipped: raw.pointee.overlap_skipped,
+            bufferDropped: raw.pointee.buffer_dropped,
+            bufferSize: raw.pointee.buffer_size,
+            runningWorkflows: try FieldReader.list(raw.pointee.n_running_workflows, raw.pointee.running_workflows) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.schedule.v1.ScheduleInfo.running_workflows") },
+            recentActions: try FieldReader.list(raw.pointee.n_recent_actions, raw.pointee.recent_actions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.schedule.v1.ScheduleInfo.recent_actions") },
+            futureActionTimes: try FieldReader.list(raw.pointee.n_future_action_times, raw.pointee.future_action_times) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.schedule.v1.ScheduleInfo.future_action_times") },
+            createTime: try FieldReader.message(raw.pointee.create_time),
+            updateTime: try FieldReader.message(raw.pointee.update_time))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.bufferSize != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.bufferSize)) }
+        if self.bufferDropped != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.bufferDropped)) }
+        for element in self.runningWorkflows.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(9, since: mark) } }
+        if let value = self.updateTime { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
+        if let value = self.createTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
+        for element in self.futureActionTimes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        for element in self.recentActions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        if self.overlapSkipped != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.overlapSkipped)) }
+        if self.missedCatchupWindow != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.missedCatchupWindow)) }
+        if self.actionCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.actionCount)) }
+    }
+}

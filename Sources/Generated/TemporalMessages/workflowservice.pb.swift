@@ -489,11 +489,13 @@ extension Temporal {
     public struct GetWorkflowExecutionHistoryResponse: ComparedByEncoding {
         public var history: [UInt8]
         public var nextPageToken: [UInt8]
+        public var archived: Bool
         public var propagatedNexusSerializationContext: [UInt8]
 
-        public init(history: [UInt8] = [], nextPageToken: [UInt8] = [], propagatedNexusSerializationContext: [UInt8] = []) {
+        public init(history: [UInt8] = [], nextPageToken: [UInt8] = [], archived: Bool = false, propagatedNexusSerializationContext: [UInt8] = []) {
             self.history = history
             self.nextPageToken = nextPageToken
+            self.archived = archived
             self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
         }
     }
@@ -516,11 +518,13 @@ extension Temporal.GetWorkflowExecutionHistoryResponse: ProtobufMessage {
         self.init(
             history: FieldReader.bytes(raw.pointee.history),
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
+            archived: raw.pointee.archived != 0,
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(5, self.propagatedNexusSerializationContext) }
+        if self.archived { writer.varint(4, self.archived ? 1 : 0) }
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
         writer.bytes(1, self.history)
     }
@@ -535,13 +539,15 @@ extension Temporal {
             @usableFromInline var nextPageToken: [UInt8]
             @usableFromInline var waitNewEvent: Bool
             @usableFromInline var historyEventFilterType: Temporal.HistoryEventFilterType
-            init(namespace: String, execution: Temporal.WorkflowExecution?, maximumPageSize: Int32, nextPageToken: [UInt8], waitNewEvent: Bool, historyEventFilterType: Temporal.HistoryEventFilterType) {
+            @usableFromInline var skipArchival: Bool
+            init(namespace: String, execution: Temporal.WorkflowExecution?, maximumPageSize: Int32, nextPageToken: [UInt8], waitNewEvent: Bool, historyEventFilterType: Temporal.HistoryEventFilterType, skipArchival: Bool) {
                 self.namespace = namespace
                 self.execution = execution
                 self.maximumPageSize = maximumPageSize
                 self.nextPageToken = nextPageToken
                 self.waitNewEvent = waitNewEvent
                 self.historyEventFilterType = historyEventFilterType
+                self.skipArchival = skipArchival
             }
         }
 
@@ -570,13 +576,17 @@ extension Temporal {
             _read { yield _fields.historyEventFilterType }
             _modify { _own(); yield &_fields.historyEventFilterType }
         }
+        @inlinable public var skipArchival: Bool {
+            _read { yield _fields.skipArchival }
+            _modify { _own(); yield &_fields.skipArchival }
+        }
 
-        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, maximumPageSize: Int32 = 0, nextPageToken: [UInt8] = [], waitNewEvent: Bool = false, historyEventFilterType: Temporal.HistoryEventFilterType = .unspecified) {
-            _fields = Fields(namespace: namespace, execution: execution, maximumPageSize: maximumPageSize, nextPageToken: nextPageToken, waitNewEvent: waitNewEvent, historyEventFilterType: historyEventFilterType)
+        public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, maximumPageSize: Int32 = 0, nextPageToken: [UInt8] = [], waitNewEvent: Bool = false, historyEventFilterType: Temporal.HistoryEventFilterType = .unspecified, skipArchival: Bool = false) {
+            _fields = Fields(namespace: namespace, execution: execution, maximumPageSize: maximumPageSize, nextPageToken: nextPageToken, waitNewEvent: waitNewEvent, historyEventFilterType: historyEventFilterType, skipArchival: skipArchival)
         }
 
         @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
-        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, execution: _fields.execution, maximumPageSize: _fields.maximumPageSize, nextPageToken: _fields.nextPageToken, waitNewEvent: _fields.waitNewEvent, historyEventFilterType: _fields.historyEventFilterType) }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(namespace: _fields.namespace, execution: _fields.execution, maximumPageSize: _fields.maximumPageSize, nextPageToken: _fields.nextPageToken, waitNewEvent: _fields.waitNewEvent, historyEventFilterType: _fields.historyEventFilterType, skipArchival: _fields.skipArchival) }
     }
 }
 
@@ -600,10 +610,12 @@ extension Temporal.GetWorkflowExecutionHistoryRequest: ProtobufMessage {
             maximumPageSize: raw.pointee.maximum_page_size,
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token),
             waitNewEvent: raw.pointee.wait_new_event != 0,
-            historyEventFilterType: Temporal.HistoryEventFilterType(rawValue: Int32(truncatingIfNeeded: raw.pointee.history_event_filter_type.rawValue)))
+            historyEventFilterType: Temporal.HistoryEventFilterType(rawValue: Int32(truncatingIfNeeded: raw.pointee.history_event_filter_type.rawValue)),
+            skipArchival: raw.pointee.skip_archival != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.skipArchival { writer.varint(7, self.skipArchival ? 1 : 0) }
         if self.historyEventFilterType.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.historyEventFilterType.rawValue)) }
         if self.waitNewEvent { writer.varint(5, self.waitNewEvent ? 1 : 0) }
         if !self.nextPageToken.isEmpty { writer.bytes(4, self.nextPageToken) }

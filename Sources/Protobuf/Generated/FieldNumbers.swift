@@ -299,6 +299,12 @@ public enum CompletionField {
     @inlinable public static var namespace: UInt64 { 9 }
 }
 
+/// Numbers of the fields of `temporal.api.workflowservice.v1.StartWorkflowExecutionRequest`.
+public enum StartField {
+    @inlinable public static var continuedFailure: UInt64 { 18 }
+    @inlinable public static var lastCompletionResult: UInt64 { 19 }
+}
+
 /// Numbers of the fields of `temporal.api.workflowservice.v1.ExecuteMultiOperationRequest`.
 public enum MultiOperationField {
     @inlinable public static var operations: UInt64 { 2 }

@@ -19,6 +19,7 @@ PROTOBUF_C__BEGIN_DECLS
 #include "deploymentcalls.pb-c.h"
 #include "enums.pb-c.h"
 #include "history.pb-c.h"
+#include "imports.pb-c.h"
 #include "operations.pb-c.h"
 #include "scheduler.pb-c.h"
 #include "standalone.pb-c.h"
@@ -41,6 +42,8 @@ typedef struct Raftoral__Engine__NamespaceRecord Raftoral__Engine__NamespaceReco
 typedef struct Raftoral__Engine__NamespaceRecord__DataEntry Raftoral__Engine__NamespaceRecord__DataEntry;
 typedef struct Raftoral__Engine__NamespaceRecord__SearchAttributesEntry Raftoral__Engine__NamespaceRecord__SearchAttributesEntry;
 typedef struct Raftoral__Engine__NamespaceRecord__LimitsEntry Raftoral__Engine__NamespaceRecord__LimitsEntry;
+typedef struct Raftoral__Engine__ColdStorage Raftoral__Engine__ColdStorage;
+typedef struct Raftoral__Engine__ExpireRuns Raftoral__Engine__ExpireRuns;
 typedef struct Raftoral__Engine__RunLimits Raftoral__Engine__RunLimits;
 typedef struct Raftoral__Engine__QueueSettings Raftoral__Engine__QueueSettings;
 typedef struct Raftoral__Engine__ConfigureQueue Raftoral__Engine__ConfigureQueue;
@@ -211,7 +214,16 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_BATCH_STEP = 44,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_BATCH = 45,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_REPORT_TROUBLE = 46,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_LIMIT_NAMESPACE = 170
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_EXPIRE_RUNS = 200,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_LIMIT_NAMESPACE = 170,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_IMPORT_SCHEDULE = 190,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_BEGIN_IMPORT = 180,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_UPDATE_IMPORT = 181,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_IMPORT_RUN = 182,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_MARK_RUN = 183,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_HOLD_RUN = 184,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RELEASE_RUN = 185,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISCARD_RUN = 186
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -408,7 +420,43 @@ struct  Raftoral__Engine__ExecutionCommand
     /*
      * from protocol level 8 on
      */
+    Raftoral__Engine__ExpireRuns *expire_runs;
+    /*
+     * from protocol level 8 on
+     */
     Raftoral__Engine__LimitNamespace *limit_namespace;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ImportSchedule *import_schedule;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__BeginImport *begin_import;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__UpdateImport *update_import;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ImportRun *import_run;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__MarkRun *mark_run;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__HoldRun *hold_run;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__ReleaseRun *release_run;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__DiscardRun *discard_run;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -651,6 +699,12 @@ struct  Raftoral__Engine__NamespaceRecord__LimitsEntry
     , (char *)protobuf_c_empty_string, 0 }
 
 
+typedef enum {
+  RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET = 0,
+  RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX_COLD_STORAGE = 200
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__CASE)
+} Raftoral__Engine__NamespaceRecord__ColdBoxCase;
+
 struct  Raftoral__Engine__NamespaceRecord
 {
   ProtobufCMessage base;
@@ -673,6 +727,10 @@ struct  Raftoral__Engine__NamespaceRecord
    */
   int64_t retention_milliseconds;
   /*
+   * from protocol level 8 on
+   */
+  Raftoral__Engine__ImportJournal *journal;
+  /*
    * runs that ended before had expired when the retention was last changed
    */
   int64_t expired_milliseconds;
@@ -684,9 +742,6 @@ struct  Raftoral__Engine__NamespaceRecord
   size_t n_queues;
   Raftoral__Engine__QueueSettings **queues;
   /*
-   * From protocol level 8 on.
-   */
-  /*
    * the quotas and limits that an admin has set, by their names
    */
   size_t n_limits;
@@ -695,10 +750,60 @@ struct  Raftoral__Engine__NamespaceRecord
    * of its histories, when they last crossed the quota or a limit was set
    */
   int64_t reported_byte_count;
+  Raftoral__Engine__NamespaceRecord__ColdBoxCase cold_box_case;
+  union {
+    Raftoral__Engine__ColdStorage *cold_storage;
+  };
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+
+
+/*
+ * Where the ended runs of a namespace go before its retention deletes them.
+ */
+struct  Raftoral__Engine__ColdStorage
+{
+  ProtobufCMessage base;
+  protobuf_c_boolean is_on;
+  char *location;
+  /*
+   * of the namespace within the location. It never changes
+   */
+  char *folder;
+  /*
+   * the object by which nodes know that they see the right store. Likewise
+   */
+  char *marker;
+  /*
+   * counts the changes of these settings and of the retention
+   */
+  uint64_t generation;
+  /*
+   * of the runs that ended at `expired_milliseconds`, those up to this one are exported
+   */
+  uint64_t last_run;
+};
+#define RAFTORAL__ENGINE__COLD_STORAGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__cold_storage__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * Cold storage has the workflows of the entry's namespace that ended before the time, and those of that time up to the run.
+ */
+struct  Raftoral__Engine__ExpireRuns
+{
+  ProtobufCMessage base;
+  char *marker;
+  uint64_t generation;
+  int64_t milliseconds;
+  uint64_t last_run;
+};
+#define RAFTORAL__ENGINE__EXPIRE_RUNS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__expire_runs__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -1126,10 +1231,14 @@ struct  Raftoral__Engine__UpdateNamespace
    */
   int64_t retention_milliseconds;
   protobuf_c_boolean deprecates;
+  /*
+   * from protocol level 8 on; only its first 4 fields count
+   */
+  Raftoral__Engine__ColdStorage *cold_storage;
 };
 #define RAFTORAL__ENGINE__UPDATE_NAMESPACE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__update_namespace__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, NULL }
 
 
 struct  Raftoral__Engine__LimitNamespace__LimitsEntry
@@ -1306,6 +1415,7 @@ struct  Raftoral__Engine__ResetExecution
 
 /*
  * A part of the ForgottenRuns of a reset that are too large for one entry. It has no effect before the reset itself.
+ * An import brings a large run in the same way.
  */
 struct  Raftoral__Engine__ResetPiece
 {
@@ -1879,6 +1989,10 @@ struct  Raftoral__Engine__ExecutionState
   size_t n_lingering_attempts;
   Raftoral__Engine__LingeringAttempt **lingering_attempts;
   /*
+   * none: it began here, and is not held
+   */
+  Raftoral__Engine__RunTransfer *transfer;
+  /*
    * none: its code has run without a failure the last time
    */
   Raftoral__Engine__Trouble *trouble;
@@ -1921,7 +2035,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -2552,6 +2666,44 @@ Raftoral__Engine__NamespaceRecord *
                       const uint8_t       *data);
 void   raftoral__engine__namespace_record__free_unpacked
                      (Raftoral__Engine__NamespaceRecord *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ColdStorage methods */
+void   raftoral__engine__cold_storage__init
+                     (Raftoral__Engine__ColdStorage         *message);
+size_t raftoral__engine__cold_storage__get_packed_size
+                     (const Raftoral__Engine__ColdStorage   *message);
+size_t raftoral__engine__cold_storage__pack
+                     (const Raftoral__Engine__ColdStorage   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__cold_storage__pack_to_buffer
+                     (const Raftoral__Engine__ColdStorage   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ColdStorage *
+       raftoral__engine__cold_storage__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__cold_storage__free_unpacked
+                     (Raftoral__Engine__ColdStorage *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ExpireRuns methods */
+void   raftoral__engine__expire_runs__init
+                     (Raftoral__Engine__ExpireRuns         *message);
+size_t raftoral__engine__expire_runs__get_packed_size
+                     (const Raftoral__Engine__ExpireRuns   *message);
+size_t raftoral__engine__expire_runs__pack
+                     (const Raftoral__Engine__ExpireRuns   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__expire_runs__pack_to_buffer
+                     (const Raftoral__Engine__ExpireRuns   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ExpireRuns *
+       raftoral__engine__expire_runs__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__expire_runs__free_unpacked
+                     (Raftoral__Engine__ExpireRuns *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__RunLimits methods */
 void   raftoral__engine__run_limits__init
@@ -3917,6 +4069,12 @@ typedef void (*Raftoral__Engine__NamespaceRecord__LimitsEntry_Closure)
 typedef void (*Raftoral__Engine__NamespaceRecord_Closure)
                  (const Raftoral__Engine__NamespaceRecord *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ColdStorage_Closure)
+                 (const Raftoral__Engine__ColdStorage *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__ExpireRuns_Closure)
+                 (const Raftoral__Engine__ExpireRuns *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__RunLimits_Closure)
                  (const Raftoral__Engine__RunLimits *message,
                   void *closure_data);
@@ -4158,6 +4316,8 @@ extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__desc
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__data_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__search_attributes_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__cold_storage__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__expire_runs__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__run_limits__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__queue_settings__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__configure_queue__descriptor;

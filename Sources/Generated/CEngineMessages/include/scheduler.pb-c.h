@@ -24,6 +24,7 @@ typedef struct Raftoral__Engine__UpdateSchedule Raftoral__Engine__UpdateSchedule
 typedef struct Raftoral__Engine__PatchSchedule Raftoral__Engine__PatchSchedule;
 typedef struct Raftoral__Engine__DeleteSchedule Raftoral__Engine__DeleteSchedule;
 typedef struct Raftoral__Engine__AdvanceSchedule Raftoral__Engine__AdvanceSchedule;
+typedef struct Raftoral__Engine__ImportSchedule Raftoral__Engine__ImportSchedule;
 typedef struct Raftoral__Engine__SetTimeZone Raftoral__Engine__SetTimeZone;
 typedef struct Raftoral__Engine__TimeZoneRules Raftoral__Engine__TimeZoneRules;
 typedef struct Raftoral__Engine__ScheduleDefinition Raftoral__Engine__ScheduleDefinition;
@@ -120,6 +121,28 @@ struct  Raftoral__Engine__AdvanceSchedule
 #define RAFTORAL__ENGINE__ADVANCE_SCHEDULE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__advance_schedule__descriptor) \
     , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+
+
+/*
+ * A paused schedule continues where its original on another cluster has stopped. From protocol level 8 on.
+ */
+struct  Raftoral__Engine__ImportSchedule
+{
+  ProtobufCMessage base;
+  char *schedule_id;
+  ProtobufCBinaryData conflict_token;
+  Temporal__Api__Schedule__V1__ScheduleState *state;
+  /*
+   * its counts and recent actions
+   */
+  Temporal__Api__Schedule__V1__ScheduleInfo *info;
+  int64_t cursor_seconds;
+  Raftoral__Engine__ScheduledRun *running;
+  Raftoral__Engine__ScheduleOutcome *outcome;
+};
+#define RAFTORAL__ENGINE__IMPORT_SCHEDULE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__import_schedule__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL}, NULL, NULL, 0, NULL, NULL }
 
 
 /*
@@ -451,6 +474,25 @@ Raftoral__Engine__AdvanceSchedule *
 void   raftoral__engine__advance_schedule__free_unpacked
                      (Raftoral__Engine__AdvanceSchedule *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__ImportSchedule methods */
+void   raftoral__engine__import_schedule__init
+                     (Raftoral__Engine__ImportSchedule         *message);
+size_t raftoral__engine__import_schedule__get_packed_size
+                     (const Raftoral__Engine__ImportSchedule   *message);
+size_t raftoral__engine__import_schedule__pack
+                     (const Raftoral__Engine__ImportSchedule   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__import_schedule__pack_to_buffer
+                     (const Raftoral__Engine__ImportSchedule   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__ImportSchedule *
+       raftoral__engine__import_schedule__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__import_schedule__free_unpacked
+                     (Raftoral__Engine__ImportSchedule *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__SetTimeZone methods */
 void   raftoral__engine__set_time_zone__init
                      (Raftoral__Engine__SetTimeZone         *message);
@@ -639,6 +681,9 @@ typedef void (*Raftoral__Engine__DeleteSchedule_Closure)
 typedef void (*Raftoral__Engine__AdvanceSchedule_Closure)
                  (const Raftoral__Engine__AdvanceSchedule *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__ImportSchedule_Closure)
+                 (const Raftoral__Engine__ImportSchedule *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__SetTimeZone_Closure)
                  (const Raftoral__Engine__SetTimeZone *message,
                   void *closure_data);
@@ -677,6 +722,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__update_schedule__descr
 extern const ProtobufCMessageDescriptor raftoral__engine__patch_schedule__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__delete_schedule__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__advance_schedule__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__import_schedule__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__set_time_zone__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__time_zone_rules__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__schedule_definition__descriptor;

@@ -78,8 +78,16 @@ typedef enum _Raftoral__WaitReason {
    */
   RAFTORAL__WAIT_REASON__WAIT_REASON_MESSAGE_LIMIT = 150,
   /*
+   * an import or an export holds the run
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_HELD = 160,
+  /*
    * Only of problems.
    */
+  /*
+   * an import that is unfinished
+   */
+  RAFTORAL__WAIT_REASON__WAIT_REASON_IMPORT = 161,
   /*
    * callbacks to URLs that were given up
    */
@@ -332,6 +340,10 @@ struct  Raftoral__Problem
    * not empty: the problem is this schedule
    */
   char *schedule_id;
+  /*
+   * by when an import must be finished; 0: no such time
+   */
+  int64_t deadline_milliseconds;
   char *workflow_id;
   /*
    * as Temporal's API has it
@@ -340,7 +352,7 @@ struct  Raftoral__Problem
 };
 #define RAFTORAL__PROBLEM__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__problem__descriptor) \
-    , RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , RAFTORAL__WAIT_REASON__WAIT_REASON_UNSPECIFIED, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__WaitCount

@@ -109,6 +109,7 @@ struct  Temporal__Api__Namespace__V1__NamespaceConfig
   ProtobufCMessage base;
   Temporal__Api__Common__V1__Duration *workflow_execution_retention_ttl;
   Temporal__Api__Enums__V1__ArchivalState history_archival_state;
+  char *history_archival_uri;
   Temporal__Api__Enums__V1__ArchivalState visibility_archival_state;
   Temporal__Api__Namespace__V1__NamespaceConfig__BadBinariesCase _bad_binaries_case;
   union {
@@ -117,7 +118,7 @@ struct  Temporal__Api__Namespace__V1__NamespaceConfig
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_config__descriptor) \
-    , NULL, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG___BAD_BINARIES__NOT_SET, {0} }
+    , NULL, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__NAMESPACE__V1__NAMESPACE_CONFIG___BAD_BINARIES__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Namespace__V1__UpdateNamespaceInfo__DataEntry

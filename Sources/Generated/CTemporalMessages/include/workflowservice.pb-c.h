@@ -337,11 +337,12 @@ struct  Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest
   size_t n_data;
   Temporal__Api__Workflowservice__V1__RegisterNamespaceRequest__DataEntry **data;
   Temporal__Api__Enums__V1__ArchivalState history_archival_state;
+  char *history_archival_uri;
   Temporal__Api__Enums__V1__ArchivalState visibility_archival_state;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__REGISTER_NAMESPACE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__register_namespace_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, NULL, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED, (char *)protobuf_c_empty_string, TEMPORAL__API__ENUMS__V1__ARCHIVAL_STATE__ARCHIVAL_STATE_UNSPECIFIED }
 
 
 struct  Temporal__Api__Workflowservice__V1__RegisterNamespaceResponse
@@ -530,6 +531,7 @@ struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse
 {
   ProtobufCMessage base;
   ProtobufCBinaryData next_page_token;
+  protobuf_c_boolean archived;
   ProtobufCBinaryData propagated_nexus_serialization_context;
   Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse__HistoryCase _history_case;
   union {
@@ -538,7 +540,7 @@ struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryResponse
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__get_workflow_execution_history_response__descriptor) \
-    , {0,NULL}, {0,NULL}, TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE___HISTORY__NOT_SET, {0} }
+    , {0,NULL}, 0, {0,NULL}, TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_RESPONSE___HISTORY__NOT_SET, {0} }
 
 
 struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest
@@ -550,10 +552,11 @@ struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryRequest
   ProtobufCBinaryData next_page_token;
   protobuf_c_boolean wait_new_event;
   Temporal__Api__Enums__V1__HistoryEventFilterType history_event_filter_type;
+  protobuf_c_boolean skip_archival;
 };
 #define TEMPORAL__API__WORKFLOWSERVICE__V1__GET_WORKFLOW_EXECUTION_HISTORY_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__workflowservice__v1__get_workflow_execution_history_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, {0,NULL}, 0, TEMPORAL__API__ENUMS__V1__HISTORY_EVENT_FILTER_TYPE__HISTORY_EVENT_FILTER_TYPE_UNSPECIFIED }
+    , (char *)protobuf_c_empty_string, NULL, 0, {0,NULL}, 0, TEMPORAL__API__ENUMS__V1__HISTORY_EVENT_FILTER_TYPE__HISTORY_EVENT_FILTER_TYPE_UNSPECIFIED, 0 }
 
 
 struct  Temporal__Api__Workflowservice__V1__GetWorkflowExecutionHistoryReverseRequest

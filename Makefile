@@ -32,7 +32,7 @@ SWIFT_BUILD = env RAFTORAL_UNOPTIMIZED='$(if $(filter release,$(CONFIGURATION)),
 SIMULATOR_BUILD = $(SWIFT_BUILD) --scratch-path .build/simulator $(if $(filter release,$(CONFIGURATION)),-Xswiftc -cross-module-optimization)
 SIMULATOR = $(or $(PROGRAMS),.build/simulator/$(CONFIGURATION))/raftoral-sim
 
-.PHONY: program bench-archive everything fuzz public-api quick
+.PHONY: program bench-archive bench-import everything fuzz public-api quick
 .PHONY: help deps build test release-check test-raft-conformance test-asan test-tsan crash kills churn storm versions simulate simulate-speed bench-raft deps-bench bench-wire bench-cluster bench-durability bench-growth bench-workflows bench-soak bench-tenants bench-chart kills-temporal kills-deploy kills-orders polls-temporal check format proto
 .PHONY: cluster cluster-stop failover dist packages certs reference clean
 
@@ -86,6 +86,10 @@ bench-tenants: build ## a quiet namespace beside a loud one, and a node under ov
 bench-archive: build ## loss, cost, extract and promotion (25 minutes, 45 GiB of disk); ROWS="loss rate", SCALE=0.01
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/archive.py --scale $(or $(SCALE),1) $(ROWS)
+
+bench-import: build ## export and import of 100,000 runs, beside the rate of workflows (4 GiB of disk); SCALE=0.01
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/imports.py --scale $(or $(SCALE),1)
 
 bench-chart: ## draw docs/reference/performance.svg from the table in performance.md
 	@python3 -B Benchmarks/chart.py docs/reference/performance.md docs/reference/performance.svg

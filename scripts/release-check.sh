@@ -91,9 +91,10 @@ benchmarks() {
         make bench-growth SCALE=0.01 && make bench-archive SCALE=0.01
 }
 tenants() { make bench-tenants; }
+exports() { make bench-import; }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover kubernetes ui seaweedfs jwt login bounds address thread benchmarks tenants soak)
+all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover kubernetes ui seaweedfs jwt login bounds address thread benchmarks tenants exports soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

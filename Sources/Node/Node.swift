@@ -19,6 +19,7 @@ public final class Node {
         Visibility.self,
         NamespaceCalls.self,
         QueueCalls.self,
+        ExportCalls.self,
         ActivityCalls.self,
         WorkerDeployments.self,
         Batches.self,

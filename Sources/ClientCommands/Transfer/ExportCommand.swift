@@ -1,0 +1,99 @@
+import ArgumentParser
+import Glibc
+import RaftoralBase
+import RaftoralReactor
+import RaftoralTransfer
+
+package struct ExportCommand: ClientCommand {
+    enum Format: String, ExpressibleByArgument { case histories, lines }
+
+    package static let configuration = CommandConfiguration(
+        commandName: "export", abstract: "Write workflows to JSON files, or move them to another cluster.",
+        discussion: """
+            Without --move it only reads. 'raftoral import --from PATH' reads what it writes. Running Swift workflows cannot \
+            be exported.
+            """)
+    @OptionGroup package var options: ClientOptions
+    @OptionGroup var namespace: NamespaceOption
+    @Option(help: "The folder or the file to write, or - for standard output.") var out: String?
+    @Option(help: "histories: a folder for replayers. lines: one run a line. (default: lines for - and *.jsonl)")
+    var format: Format?
+    @Option(name: .shortAndLong, help: "Only the runs that match this filter.") var query = ""
+    @Flag(help: "Hold the running runs and pause the schedules first, so that another cluster can continue them.")
+    var move = false
+    @Flag(help: "With --move: also hold runs of which a worker has a task.") var force = false
+    @Flag(help: "Delete the runs that --move with this query holds, after their import.") var finish = false
+    @Flag(help: "Let the runs that --move with this query holds continue here.") var undo = false
+    @Flag(name: .shortAndLong, help: "With --finish and --undo: do not ask.") var yes = false
+
+    package init() {}
+
+    package func validate() throws {
+        guard [out != nil, finish, undo].count(where: { $0 }) == 1, out != "" else {
+            throw ValidationError("Give one of --out PATH, --finish and --undo.")
+        }
+        guard !move || out != nil else { throw ValidationError("--move needs --out.") }
+        guard !force || move else { throw ValidationError("--force needs --move.") }
+        guard out != "-" || format != .histories else {
+            throw ValidationError("--format histories needs a folder as --out.")
+        }
+    }
+
+    package func run(_ client: ClusterClient) async throws(ClientFailure) {
+        let report = try await client.transfer { context -> ExportReport in
+            let export = RunExport(
+                from: client.target(namespace: namespace.name, context), query: query, context: context)
+            if let out {
+                try await export.write(isMove: move, isForced: force) { try writer(out, client.environment.disk) }
+            } else {
+                let purpose =
+                    finish
+                    ? "if another cluster has imported the held runs, to delete them here"
+                    : "if no other cluster continues the held runs, to release them here"
+                if !yes, await !context.reporter.confirms(purpose) {
+                    throw TransferFailure("nothing was changed: answer yes, or give --yes")
+                }
+                try await export.endMove(deletes: finish)
+            }
+            return export.report
+        }
+        show(report)
+        if report.problems > 0 {
+            throw ClientFailure("runs with a problem, which the lines above name: \(report.problems)")
+        }
+    }
+
+    private func writer(_ out: String, _ disk: any Disk) throws -> ExportWriter {
+        guard out == "-" else {
+            return try ExportWriter(
+                disk: disk, path: out, isFolder: format.map { $0 == .histories } ?? !out.hasSuffix(".jsonl"))
+        }
+        return ExportWriter(disk: disk) { bytes in
+            if isatty(STDOUT_FILENO) != 0, !bytes.isEmpty { return Console.data(Array(bytes.dropLast())) }
+            guard LineWriter.write(bytes, to: STDOUT_FILENO) else {
+                throw DiskError(errno: errno, "write to", "standard output")
+            }
+        }
+    }
+
+    private func show(_ report: ExportReport) {
+        if report.swift > 0 {
+            Console.error("! Running Swift workflows cannot be exported, and stay here: \(report.swift)")
+        }
+        let line =
+            out.map {
+                "✓ \($0 == "-" ? "standard output" : $0): \(report.running) running and \(report.ended) ended runs"
+            }
+            ?? "✓ Held runs \(finish ? "deleted" : "released"): \(report.running)"
+        if out == "-" {
+            Console.error((options.output == .json ? try? EmbeddedJSON.text(of: report) : nil) ?? line)
+        } else {
+            Console.answer(options.output, report, line)
+        }
+        if move {
+            Console.error(
+                "  The running runs are held. Import them once, then delete them here with 'raftoral export --finish'.")
+        }
+        if undo { Console.error("  Delete the export of this move: importing it would repeat steps.") }
+    }
+}

@@ -1,0 +1,85 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralTransport
+import RaftoralWorkflows
+
+/// Serves `raftoral export`.
+package struct ExportCalls: FeatureCalls {
+    let workflows: Workflows
+
+    package static func start(in workflows: Workflows, _ router: Router) {
+        let calls = ExportCalls(workflows: workflows)
+        router.serve(calls.exportRuns)
+        router.serve(calls.holdRun)
+    }
+
+    /// The name under which the move with this query holds its runs.
+    static func holder(_ query: String) -> String { "export-\(StableHash.workflow(query, in: ""))" }
+
+    private func exportRuns(_ call: any ServiceCall, _ request: ExportRunsRequest) {
+        let lists = VisibilityCalls(workflows: workflows)
+        guard let filter = lists.filter(request.query, call) else { return }
+        guard let position = try? ExportPosition(decoding: request.pageToken), position.encoded() == request.pageToken
+        else { return call.refusePageToken(of: "runs to export") }
+        lists.search(filter, in: request.namespaceName, for: call) { search, condition throws(StorageError) in
+            try ExportPage(request, from: position, search, condition).read().encoded()
+        }
+    }
+
+    /// A parent is held before its children. Otherwise it could end, and its parent close policy would not reach them.
+    private func holdRun(_ call: any ServiceCall, _ request: HoldRunRequest) {
+        let namespace = request.namespaceName
+        workflows.read(.init(workflowID: request.workflowID, runID: request.runID), in: namespace, for: call) { run in
+            let command = ExecutionCommand.holdRun(
+                execution: run.execution, holder: Self.holder(request.query), isForced: request.isForced)
+            guard let index = run.state.parent?.run else { return hold(command, in: namespace, for: call) }
+            workflows.runs.lookUp(.index(index), in: namespace, for: call) { parent in
+                guard let parent, parent.isRunning, !parent.isHeld else {
+                    return hold(command, in: namespace, for: call)
+                }
+                call.fail(.failedPrecondition, "its parent '\(parent.request.workflowID)' is not held yet")
+            }
+        }
+    }
+
+    /// Only an obstacle that passes by itself is a failed precondition.
+    private func hold(_ command: ExecutionCommand, in namespace: String, for call: any ServiceCall) {
+        workflows.dispatcher.propose(command, in: namespace, by: call.principal) { result in
+            if case .success(.refused(.precondition(let reason))) = result {
+                return call.fail(.invalidArgument, reason)
+            }
+            if call.succeeded(result) != nil { call.respond([]) }
+        }
+    }
+
+    /// Answers from a store that no node serves, such as a backup. Blocks.
+    package static func page(_ request: ExportRunsRequest, of engine: ExecutionMachine, in database: StateDatabase)
+        throws
+        -> ExportRunsResponse
+    {
+        guard let namespace = engine.namespaces[request.namespaceName] else {
+            let names = engine.namespaces.all.prefix(20).map(\.name).joined(separator: ", ")
+            throw GRPCStatus(
+                .notFound, "it has no namespace '\(request.namespace)': give --from-namespace one of \(names)")
+        }
+        let scope = SearchScope(
+            namespace: RunKind.workflow.section(of: namespace.number),
+            expiryMilliseconds: namespace.expiry(at: engine.newestMilliseconds),
+            registered: namespace.record.searchAttributes, group: engine.group)
+        let search = RunSearch(database, scope)
+        do {
+            let condition = try search.condition(FilterSyntax(request.query)).get()
+            var page = try ExportPage(request, from: ExportPosition(decoding: request.pageToken), search, condition)
+                .read()
+            if request.pageToken.isEmpty { page.swiftCount += Int64(engine.formerRuns?.runCount ?? 0) }
+            return page
+        } catch let problem as FilterProblem {
+            throw GRPCStatus(.invalidArgument, problem.message)
+        }
+    }
+}

@@ -1,0 +1,206 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralProtobuf
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// Reads one page of an export, within one read transaction. A history only grows, so its rest can follow on later pages.
+final class ExportPage {
+    /// Runs of all namespaces that one page of an export looks at.
+    private static let scannedCountMax: Int64 = 20_000
+    /// The description and the buffered events of an exported run, with the heartbeat details of its activities.
+    private static let descriptionByteCountMax = 3 << 20
+    /// With one description more, a page still fits into the 4 MiB that clients accept.
+    private static let pageByteCount = 768 << 10
+
+    private let search: RunSearch
+    private let reader: RunReader
+    private let scope: ExportScope
+    private let holder: String
+    private var position: ExportPosition
+    private var page = ExportRunsResponse()
+    private var room = ExportPage.pageByteCount
+    /// Whether a family is selected, by the workflow id of its root.
+    private var families: [UTF8Key: Bool] = [:]
+    /// Whether a run that the first parameter names meets the condition.
+    private let check: StateStatement
+
+    init(_ request: ExportRunsRequest, from position: ExportPosition, _ search: RunSearch, _ condition: Condition)
+        throws(StorageError)
+    {
+        (self.search, self.position) = (search, position)
+        (scope, holder) = (request.scope, ExportCalls.holder(request.query))
+        reader = RunReader(search.database, group: search.scope.group)
+        check = try search.database.prepare(
+            sql: "SELECT 1 FROM run_states AS r NOT INDEXED WHERE run = \(StateValue.null) AND \(condition.sql)")
+    }
+
+    func read() throws(StorageError) -> ExportRunsResponse {
+        if position.last == 0 { position.last = try search.database.number("SELECT max(run) FROM run_states") }
+        if position.nextEventID > 0 {
+            // The caller may have made the token, so the run need not be of this namespace.
+            let count = try search.database.number(
+                "SELECT event_count FROM run_states WHERE run = ? AND namespace = ?", .integer(position.after),
+                .integer(search.namespace))
+            if position.nextEventID <= position.eventCount, position.eventCount <= count {
+                let history = try events()
+                page.runs = [TransferredRun(history: history)]
+            } else {
+                position.nextEventID = 0
+            }
+        }
+        if position.nextEventID <= 0, room > 0 { try addRuns() }
+        page.isCut = position.nextEventID > 0
+        if page.isCut || position.after < position.last { page.nextPageToken = position.encoded() }
+        return page
+    }
+
+    // MARK: - Selecting
+
+    private func addRuns() throws(StorageError) {
+        let running: SQL =
+            "INDEXED BY states_by_end WHERE namespace = \(search.namespace) AND closed_ms = \(RunTables.openMilliseconds) AND"
+        let source: SQL = scope == .held || scope == .unheld ? running : "NOT INDEXED WHERE"
+        let rows = try search.database.prepare(
+            sql: """
+                SELECT run, namespace = \(search.namespace) AND closed_ms >= \(search.scope.expiryMilliseconds),
+                coalesce(root_id, workflow_id), workflow_id, run_id FROM run_states \(source)
+                run > \(position.after) AND run <= \(position.last) ORDER BY run
+                """)
+        defer { rows.reset() }
+        for _ in 0..<Self.scannedCountMax {
+            guard try rows.step() else {
+                position.after = position.last
+                return
+            }
+            position.after = rows.integer(0)
+            guard rows.integer(1) != 0, try selects(position.after, root: rows.text(2)) else { continue }
+            var problem: String? = "its state is damaged: run 'raftoral cluster verify'"
+            let found = try run(position.after)
+            if let found { problem = try add(found, root: rows.text(2)) }
+            if let problem {
+                let stage: HoldStage = found?.isRunning == false ? .unspecified : .exported
+                let omitted = HeldRun(workflowID: rows.text(3), runID: rows.text(4), stage: stage, problem: problem)
+                page.omitted.append(omitted)
+                room -= omitted.encoded().count
+            }
+            if room <= 0 || position.nextEventID > 0 { return }
+        }
+    }
+
+    private func run(_ index: Int64) throws(StorageError) -> Execution? {
+        let found = try reader.runWithoutEvents(LogIndex(UInt64(clamping: index)))
+        return try? found?.get()
+    }
+
+    private func matches(_ index: Int64) throws(StorageError) -> Bool {
+        try check.bind([.integer(index)])
+        defer { check.reset() }
+        return try check.step()
+    }
+
+    private func selects(_ index: Int64, root: String) throws(StorageError) -> Bool {
+        if scope == .held { return true }
+        if try matches(index) { return true }
+        guard scope != .unspecified else { return false }
+        if let known = families[UTF8Key(root)] { return known }
+        let isSelected = try hasRunningMember(root) { member throws(StorageError) in
+            if try matches(member) { return true }
+            return try run(member)?.state.hold?.holder == holder
+        }
+        families[UTF8Key(root)] = isSelected
+        return isSelected
+    }
+
+    private func hasRunningMember(_ root: String, where test: (Int64) throws(StorageError) -> Bool) throws(StorageError)
+        -> Bool
+    {
+        let members = try search.database.statement(
+            """
+            SELECT run FROM run_states INDEXED BY states_by_workflow WHERE namespace = ?1 AND workflow_id = ?2 AND closed_ms = ?3
+            UNION ALL SELECT run FROM run_states INDEXED BY states_by_root WHERE namespace = ?1 AND root_id = ?2 AND closed_ms = ?3
+            """)
+        try members.bind([.integer(search.namespace), .text(root), .integer(RunTables.openMilliseconds)])
+        defer { members.reset() }
+        while try members.step() { if try test(members.integer(0)) { return true } }
+        return false
+    }
+
+    // MARK: - Reading a run
+
+    /// Returns why the run cannot be exported, or not all of it.
+    private func add(_ run: Execution, root: String) throws(StorageError) -> String? {
+        let isOwn = run.state.hold?.holder == holder
+        guard !run.state.isDeleted, scope != (isOwn ? .unheld : .held) else { return nil }
+        if run.isSwiftWorkflow, run.isRunning {
+            page.swiftCount += 1
+            guard scope == .unheld else { return nil }
+            let isMixed = try hasRunningMember(root) { member throws(StorageError) in
+                try self.run(member)?.isSwiftWorkflow == false
+            }
+            return isMixed ? "it is a Swift workflow, so its family cannot leave: let it end" : nil
+        }
+        var result = TransferredRun(workflowID: run.request.workflowID, runID: run.state.runID)
+        if run.isRunning { result.stage = isOwn ? .exported : run.isHeld ? .failed : .copied }
+        if scope != .held {
+            var description = run.description
+            // `DescribeWorkflowExecution` leaves out large details, which the next attempts need.
+            if run.isRunning { description.pendingActivities = run.activities.open.map(\.info) }
+            result.description = description.encoded()
+            for event in run.state.bufferedEvents {
+                result.bufferedEvents.appendField(HistoryField.events, event.encoded())
+            }
+            let byteCount = result.description.count + result.bufferedEvents.count
+            guard byteCount <= Self.descriptionByteCountMax else {
+                return
+                    "its description and buffered events exceed \(Self.descriptionByteCountMax) bytes: let its tasks end"
+            }
+            room -= byteCount
+            (position.nextEventID, position.eventCount) = (1, run.history.count)
+            result.history = try events()
+        }
+        room -= 64 + result.workflowID.utf8.count
+        page.runs.append(result)
+        // An import derives the end of a child from its history, and no other message of an ended run.
+        let losesMessage = run.state.undeliveredMessages.contains {
+            switch $0.content {
+            case .signal, .cancel, .parentClosed: scope == .families && !run.isRunning
+            default: false
+            }
+        }
+        return losesMessage ? "it has ended with a message to another workflow, which an import does not deliver" : nil
+    }
+
+    /// The next events of the run at `position` that fit into the page. An empty page takes one of any size.
+    private func events() throws(StorageError) -> [UInt8] {
+        let pieces: [EventLog.Piece]
+        do {
+            pieces = try reader.events(
+                of: LogIndex(UInt64(clamping: position.after)), from: position.nextEventID, byteCountMax: max(0, room))
+        } catch {
+            throw error as? StorageError ?? damage
+        }
+        guard !pieces.isEmpty else { throw damage }
+        var bytes: [UInt8] = []
+        for piece in pieces where position.nextEventID <= position.eventCount {
+            let first = position.nextEventID
+            guard piece.firstID <= first, first <= piece.lastID else { throw damage }
+            let last = min(position.eventCount, piece.pageEnd(from: first, byteCountMax: room))
+            let part = piece.part(from: first, through: last).bytes
+            guard part.count <= room || room == Self.pageByteCount else { break }
+            bytes += part
+            (room, position.nextEventID) = (room - part.count, last + 1)
+            if last < piece.lastID { break }
+        }
+        if position.nextEventID > position.eventCount { position.nextEventID = 0 }
+        return bytes
+    }
+
+    private var damage: StorageError {
+        .damaged(file: search.database.path, offset: 0, reason: "the history of run \(position.after) is malformed")
+    }
+}

@@ -1,0 +1,162 @@
+import Glibc
+import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+/// `raftoral import --from PATH`.
+package final class FileImport {
+    /// The note of the journal that tells an export from another one under the same path.
+    private static let idKey = "export"
+
+    private let target: ImportTarget
+    private let context: TransferContext
+    private let selection: FileSelection
+    private let openBackup: BackupOpener
+    private var report = ImportReport()
+    private var presentCount = 0
+    private var expiredCount = 0
+    private var swiftCount = 0
+    private var seenCount = 0
+
+    package init(
+        _ selection: FileSelection, target: ImportTarget, context: TransferContext, openBackup: @escaping BackupOpener
+    ) {
+        (self.selection, self.target, self.context, self.openBackup) = (selection, target, context, openBackup)
+    }
+
+    package func run(checksOnly: Bool) async throws -> ImportReport {
+        guard let absolute = realpath(selection.path, nil) else {
+            throw TransferFailure(
+                "cannot read \(selection.path): \(String(cString: strerror(errno))). --from takes a path or HOST:PORT")
+        }
+        (report.namespace, report.source) = (target.namespace, String(cString: absolute))
+        free(absolute)
+        let namespace = try await target.call(
+            Temporal.DescribeNamespaceRequest(namespace: target.namespace), tolerating: [.notFound])
+        context.reporter.note("Reading \(selection.path)")
+        let disk = context.environment.disk
+        let supply = try await context.environment.work.run { [selection, openBackup] in
+            try RunSupply(selection, disk: disk, openBackup: openBackup)
+        }
+        let manifest = selection.workflowID.isEmpty ? supply.manifest : nil
+        let settings = try manifest.map { try NamespaceSettings(json: $0.settings) }
+        if let settings {
+            report.schedules = settings.schedules.count
+            for text in settings.warnings { report.warn(text) }
+            for text in try await settings.obstacles(on: target, context) { report.add(.setting, text) }
+        } else if namespace == nil {
+            report.add(
+                .setting,
+                "the cluster lacks the namespace: create it with 'raftoral namespace create \(target.namespace)'")
+        }
+        if checksOnly {
+            report.outcome = .checked
+            try await copy(supply, by: target.check)
+        } else if report.problemCount > 0 {
+            report.outcome = .stopped
+            return report
+        } else {
+            try await settings?.apply(to: target, context)
+            try await transfer(supply, moving: manifest?.isMove == true ? settings : nil)
+        }
+        if seenCount == 0, manifest == nil {
+            report.add(.missing, "\(selection.path) has no such run: check the id, the query and the namespace")
+        }
+        addWarnings()
+        return report
+    }
+
+    /// - Parameter settings: those of a move. Only a move closes the namespace, and releases runs and schedules.
+    private func transfer(_ supply: RunSupply, moving settings: NamespaceSettings?) async throws {
+        let undo = "'raftoral import --undo' with the same --from and --namespace"
+        try await target.begin(source: report.source, query: selection.filter, closesNamespace: settings != nil)
+        let id = Array((supply.manifest?.id ?? "-").utf8)
+        guard ![.undoing, .discarding].contains(target.record.phase) else {
+            throw TransferFailure("this import is being undone: finish that with \(undo)")
+        }
+        guard target.note(Self.idKey) ?? id == id else {
+            throw TransferFailure(
+                "the unfinished import read another export at this path: put that back, or run \(undo)")
+        }
+        if target.record.phase == .copying {
+            try await target.update(notes: [ImportNote(key: Self.idKey, value: id)])
+            try await copy(supply, by: target.importRuns)
+            // A parent must not continue without its child.
+            guard settings == nil || report.problemCount == 0 else {
+                (report.outcome, report.held, report.running) = (.stopped, report.held + report.running, 0)
+                report.warn(
+                    "No run was released, and the namespace is closed. Fix the problems and repeat the command, or run \(undo)."
+                )
+                return
+            }
+        }
+        try await target.release()
+        if let settings { try await ScheduleMove(settings, target: target, context).resume(from: nil) }
+        try await target.update(phase: .done)
+        let record = target.record
+        (report.running, report.ended, report.held) = (
+            Int(record.releasedCount), Int(record.endedCount), Int(record.heldCount)
+        )
+        seenCount += report.running + report.ended + report.held
+    }
+
+    /// Another thread reads the next batch while the cluster takes this one.
+    private func copy(_ supply: RunSupply, by send: @escaping ([TransferredRun]) async throws -> [ImportResult])
+        async throws
+    {
+        var next: ExportRunsResponse? = ExportRunsResponse()
+        while let batch = next {
+            try await context.each([true, false]) { [self] reads in
+                if reads {
+                    next = try await context.environment.work.run { try supply.next() }
+                } else {
+                    for (run, result) in zip(batch.runs, try await send(batch.runs)) { try await count(run, result) }
+                }
+            }
+            for run in batch.omitted { report.add(.refused, workflowID: run.workflowID, runID: run.runID, run.problem) }
+            swiftCount += Int(batch.swiftCount)
+            seenCount += batch.runs.count + batch.omitted.count
+            context.reporter.progress(
+                "Reading runs", done: seenCount, of: selection.workflowID.isEmpty ? supply.manifest?.runCount : nil)
+        }
+    }
+
+    private func count(_ run: TransferredRun, _ result: ImportResult) async throws {
+        switch result.outcome {
+        case .ended: report.ended += 1
+        case .held: if run.stage == .fenced { report.running += 1 } else { report.held += 1 }
+        case .expired: expiredCount += 1
+        case .present:
+            presentCount += 1
+            guard run.stage == .fenced else { return }
+            try await target.heldRuns(workflowID: run.workflowID) { held in
+                guard held.contains(where: { $0.runID == run.runID && $0.stage != .fenced }) else { return }
+                report.add(
+                    .held, workflowID: run.workflowID, runID: run.runID,
+                    "this cluster holds another copy of the run: delete it with 'raftoral import --held delete'")
+            }
+        default: report.add(.refused, workflowID: run.workflowID, runID: run.runID, result.problem)
+        }
+    }
+
+    private func addWarnings() {
+        if report.held > 0, report.outcome != .stopped {
+            report.warn(
+                "Running runs that their source did not hold arrive held: \(report.held). Their steps may repeat. "
+                    + "When they run nowhere else, release them with 'raftoral import --namespace \(target.namespace) --held release'."
+            )
+        }
+        if presentCount > 0 { report.warn("Runs that the cluster has already stay as they are: \(presentCount).") }
+        if expiredCount > 0 {
+            report.warn(
+                "Runs that ended before the namespace's retention are left out: \(expiredCount). Raise it to import them."
+            )
+        }
+        if swiftCount > 0 {
+            report.warn(
+                "Running Swift workflows, and those of release 0.1.0, are left out: \(swiftCount). Only 'raftoral restore' brings them back."
+            )
+        }
+    }
+}

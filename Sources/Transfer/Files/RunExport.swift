@@ -1,0 +1,188 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+/// What an export has done.
+package struct ExportReport: Encodable {
+    package var running = 0
+    package var ended = 0
+    /// Running Swift workflows, which cannot leave.
+    package var swift = 0
+    package var problems = 0
+}
+
+/// `raftoral export`: writes the runs of a query, holds them for a move, and ends that hold.
+package final class RunExport {
+    /// For how long `raftoral export --move` waits for attempts under way, after it has tried to hold each run once.
+    private static let holdMillisecondsMax: UInt64 = 120_000
+    /// Task queues whose settings an export takes along.
+    private static let queueCountMax = 1_000
+
+    package private(set) var report = ExportReport()
+    private let cluster: ImportTarget
+    private let query: String
+    private let context: TransferContext
+    private var queues: Set<String> = []
+
+    package init(from cluster: ImportTarget, query: String, context: TransferContext) {
+        (self.cluster, self.query, self.context) = (cluster, query, context)
+    }
+
+    private func pages(_ scope: ExportScope, _ body: (ExportRunsResponse) async throws -> Void) async throws {
+        var pages = ExportPages(namespace: cluster.namespace, query: query, scope: scope)
+        while let request = pages.request {
+            let answer = try await cluster.call(request)
+            try await body(pages.take(answer))
+        }
+    }
+
+    private func fail(_ workflowID: String, _ runID: String, _ problem: String) {
+        report.problems += 1
+        guard report.problems <= ImportReport.problemCountMax else { return }
+        context.reporter.warn("workflow '\(workflowID)', run \(runID): \(problem)")
+    }
+
+    // MARK: - Writing
+
+    /// - Parameter open: is called when the cluster has accepted the namespace and the query, and before anything is held.
+    package func write(isMove: Bool, isForced: Bool, to open: () throws -> ExportWriter) async throws {
+        try await cluster.call(ExportRunsRequest(namespace: cluster.namespace, query: query, scope: .held))
+        var settings = try await NamespaceSettings.read(from: cluster, context)
+        try await settings.select(query: query, on: cluster, context)
+        if isMove { try await checkAll() }
+        let (writer, work) = (try open(), context.environment.work)
+        if isMove {
+            try await settings.pauseSchedules(on: cluster, context)
+            try await holdAll(isForced: isForced)
+        }
+        var manifest = ExportManifest(
+            id: String(context.environment.randomSeed, radix: 16), namespace: cluster.namespace, query: query,
+            isMove: isMove)
+        try await work.run { [manifest] in try writer.begin(manifest) }
+        try await pages(isMove ? .families : .unspecified) { try await append($0, to: writer, isMove: isMove) }
+        try await settings.readQueues(queues.ordered(), from: cluster, context)
+        (manifest.runCount, manifest.settings) = (report.running + report.ended, try settings.json())
+        try await work.run { [manifest] in try writer.finish(manifest) }
+        guard isMove else { return }
+        try await pages(.unheld) { page in
+            for run in page.runs {
+                fail(
+                    run.workflowID, run.runID,
+                    "it began during the export, and stays here: move its client, and export again")
+            }
+        }
+    }
+
+    private func append(_ page: ExportRunsResponse, to writer: ExportWriter, isMove: Bool) async throws {
+        let runs = page.runs.filter { !isMove || $0.stage == .unspecified || $0.stage == .exported }
+        let unwritten = try await context.environment.work.run { try writer.append(runs, isMove: isMove) }
+        for run in page.omitted + unwritten {
+            fail(run.workflowID, run.runID, run.problem)
+            guard !isMove || run.stage != .exported else { throw Self.stopped("a held run cannot be written") }
+        }
+        for run in runs where !unwritten.contains(where: { $0.runID == run.runID }) {
+            if run.stage == .unspecified { report.ended += 1 } else { report.running += 1 }
+            let found = try Temporal.DescribeWorkflowExecutionResponse(decoding: run.description)
+            let names =
+                [found.executionConfig?.taskQueue] + found.pendingActivities.map { $0.activityOptions?.taskQueue }
+            for case let queue? in names where queues.count < Self.queueCountMax { queues.insert(queue.name) }
+        }
+        report.swift += Int(page.swiftCount)
+        context.reporter.progress("Writing runs", done: report.running + report.ended, of: nil)
+    }
+
+    // MARK: - Moving
+
+    private static func stopped(_ reason: String) -> TransferFailure {
+        TransferFailure(
+            "\(reason)\n  • Runs that are held stay held. Repeat the command to continue the move."
+                + "\n  • 'raftoral export --undo' with the same --namespace and --query lets them continue here.")
+    }
+
+    private func checkAll() async throws {
+        var count = 0
+        try await pages(.unheld) { page in
+            try await check(page)
+            count += page.runs.count
+            context.reporter.progress("Checking running runs", done: count, of: nil)
+        }
+        guard report.problems == 0 else {
+            throw TransferFailure(
+                "the runs above cannot move, so nothing was changed: let them end, or exclude them by --query")
+        }
+    }
+
+    private func check(_ page: ExportRunsResponse) async throws {
+        for run in page.omitted { fail(run.workflowID, run.runID, run.problem) }
+        for run in page.runs where run.stage == .failed {
+            fail(run.workflowID, run.runID, "an import, or a move with another query, holds it: finish that first")
+        }
+        let live = page.runs.filter { $0.stage == .copied }
+        for (run, result) in zip(live, try await cluster.check(live)) where result.outcome == .refused {
+            fail(run.workflowID, run.runID, result.problem)
+        }
+    }
+
+    /// Until they are held, runs start children and successors. So it lists them again until a list is empty.
+    private func holdAll(isForced: Bool) async throws {
+        let clock = context.environment.clock
+        var (heldCount, deadline, hasWarned) = (0, Nanoseconds.max, false)
+        while true {
+            let heldBefore = heldCount
+            var (foundCount, obstacle) = (0, "clients still start workflows")
+            try await pages(.unheld) { page in
+                try await check(page)
+                guard report.problems == 0 else { throw Self.stopped("the runs above cannot move") }
+                foundCount += page.runs.count
+                for reason in try await context.map(
+                    page.runs, width: 64, { try await self.hold($0, isForced: isForced) })
+                {
+                    if let reason { obstacle = reason } else { heldCount += 1 }
+                }
+                context.reporter.progress("Holding runs", done: heldCount, of: nil)
+            }
+            // A run that has ended during the list may have a successor behind its end. The last list of `write` reports it.
+            if foundCount == 0 { return }
+            let text = "\(obstacle). Stop the clients and the workers, or give --force"
+            deadline = min(deadline, clock.now + .milliseconds(Self.holdMillisecondsMax))
+            guard clock.now < deadline else { throw Self.stopped(text) }
+            guard heldCount == heldBefore else { continue }
+            if !hasWarned { context.reporter.warn("waiting: \(text)") }
+            hasWarned = true
+            await context.pause(.milliseconds(500))
+        }
+    }
+
+    /// Returns why the run cannot be held yet.
+    private func hold(_ run: TransferredRun, isForced: Bool) async throws -> String? {
+        let request = HoldRunRequest(
+            namespace: cluster.namespace, query: query, workflowID: run.workflowID, runID: run.runID, isForced: isForced
+        )
+        do {
+            try await cluster.call(request, tolerating: [.notFound])
+            return nil
+        } catch {
+            let reason = "cannot hold workflow '\(run.workflowID)': \(error)"
+            guard error.callCode == .failedPrecondition else { throw Self.stopped(reason) }
+            return reason
+        }
+    }
+
+    /// Deletes the runs that the move holds, or lets them and the schedules continue.
+    package func endMove(deletes: Bool) async throws {
+        try await pages(.held) { page in
+            let runs = page.runs.map { HeldRun(workflowID: $0.workflowID, runID: $0.runID) }
+            for (run, result) in zip(runs, try await cluster.resolve(runs, deletes: deletes)) {
+                if result.outcome == .refused {
+                    fail(run.workflowID, run.runID, result.problem)
+                } else {
+                    report.running += 1
+                }
+            }
+            context.reporter.progress(deletes ? "Deleting runs" : "Releasing runs", done: report.running, of: nil)
+        }
+        if !deletes { try await NamespaceSettings.resumeSchedules(on: cluster, context) }
+    }
+}

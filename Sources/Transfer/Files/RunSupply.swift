@@ -1,0 +1,85 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralTransport
+
+/// Opens the backup at a path, and returns what answers `ExportRuns` from it. Both block.
+package typealias BackupOpener = @Sendable (String) throws -> (ExportRunsRequest) throws -> ExportRunsResponse
+
+/// Which runs of which files an import takes.
+package struct FileSelection: Sendable {
+    let path: String
+    /// The namespace within a backup.
+    let namespace: String
+    let query: String
+    let workflowID: String
+
+    package init(path: String, namespace: String, query: String, workflowID: String) {
+        (self.path, self.namespace, self.query, self.workflowID) = (path, namespace, query, workflowID)
+    }
+
+    /// The query, or one for the workflow and its descendants.
+    var filter: String {
+        guard !workflowID.isEmpty else { return query }
+        let id = workflowID.unicodeScalars.map { $0 == "'" || $0 == "\\" ? "\\\($0)" : "\($0)" }.joined()
+        return "WorkflowId = '\(id)' OR RootWorkflowId = '\(id)'"
+    }
+}
+
+/// The selected runs of a path, batch by batch. It blocks.
+///
+/// Unchecked: one thread uses it at a time.
+final class RunSupply: @unchecked Sendable {
+    let manifest: ExportManifest?
+    /// Returns nil at the end.
+    let next: () throws -> ExportRunsResponse?
+
+    init(_ selection: FileSelection, disk: any Disk, openBackup: BackupOpener) throws {
+        let path = selection.path
+        guard selection.query.isEmpty || selection.workflowID.isEmpty else {
+            throw TransferFailure("give --query or --workflow-id, not both")
+        }
+        if Self.isDatabase(path, disk) {
+            (manifest, next) = (nil, try Self.backup(selection, openBackup))
+            return
+        }
+        guard selection.query.isEmpty else {
+            throw TransferFailure(
+                "--query needs a server or a backup, and \(path) is neither: give --workflow-id, or export with --query"
+            )
+        }
+        var files = try RunFiles(path, workflowID: selection.workflowID, disk: disk)
+        manifest = files.manifest
+        next = { try files.nextBatch() }
+    }
+
+    private static func isDatabase(_ path: String, _ disk: any Disk) -> Bool {
+        guard let file = try? disk.open(path, .readOnly) else { return false }
+        defer { file.close() }
+        let magic = Array("SQLite format 3".utf8)
+        var start = [UInt8](repeating: 0, count: magic.count)
+        _ = try? start.withUnsafeMutableBytes { try file.read(into: $0, at: 0) }
+        return start == magic
+    }
+
+    private static func backup(_ selection: FileSelection, _ open: BackupOpener) throws -> () throws ->
+        ExportRunsResponse?
+    {
+        func explained<Value>(_ body: () throws -> Value) throws -> Value {
+            do { return try body() } catch {
+                throw TransferFailure(
+                    "cannot import from the backup \(selection.path): \((error as? GRPCStatus)?.message ?? "\(error)")")
+            }
+        }
+        let read = try explained { try open(selection.path) }
+        var pages = ExportPages(namespace: selection.namespace, query: selection.filter, scope: .families)
+        // A wrong namespace or query must fail before the import begins.
+        var first = try explained { try pages.request.map(read) }
+        return {
+            guard let answer = try first.take() ?? explained({ try pages.request.map(read) }) else { return nil }
+            var page = pages.take(answer)
+            // A run that the backup shows as held may have been released since.
+            for place in page.runs.indices { page.runs[place].stage = .copied }
+            return page
+        }
+    }
+}

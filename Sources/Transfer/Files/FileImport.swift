@@ -70,7 +70,8 @@ package final class FileImport {
     /// - Parameter settings: those of a move. Only a move closes the namespace, and releases runs and schedules.
     private func transfer(_ supply: RunSupply, moving settings: NamespaceSettings?) async throws {
         let undo = "'raftoral import --undo' with the same --from and --namespace"
-        try await target.begin(source: report.source, query: selection.filter, closesNamespace: settings != nil)
+        let query = settings == nil ? selection.filter : supply.manifest?.query ?? ""
+        try await target.begin(source: report.source, query: query, closesNamespace: settings != nil)
         let id = Array((supply.manifest?.id ?? "-").utf8)
         guard ![.undoing, .discarding].contains(target.record.phase) else {
             throw TransferFailure("this import is being undone: finish that with \(undo)")

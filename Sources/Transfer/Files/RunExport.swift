@@ -51,10 +51,13 @@ package final class RunExport {
         try await cluster.call(ExportRunsRequest(namespace: cluster.namespace, query: query, scope: .held))
         var settings = try await NamespaceSettings.read(from: cluster, context)
         try await settings.select(query: query, on: cluster, context)
-        if isMove { try await checkAll() }
+        if isMove {
+            for text in settings.warnings { context.reporter.warn(text) }
+            try await checkAll()
+        }
         let (writer, work) = (try open(), context.environment.work)
         if isMove {
-            try await settings.pauseSchedules(on: cluster, context)
+            try await settings.pauseSchedules(query: query, on: cluster, context)
             try await holdAll(isForced: isForced)
         }
         var manifest = ExportManifest(
@@ -183,6 +186,6 @@ package final class RunExport {
             }
             context.reporter.progress(deletes ? "Deleting runs" : "Releasing runs", done: report.running, of: nil)
         }
-        if !deletes { try await NamespaceSettings.resumeSchedules(on: cluster, context) }
+        if !deletes { try await NamespaceSettings.resumeSchedules(query: query, on: cluster, context) }
     }
 }

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralProtobuf
@@ -7,8 +8,8 @@ import RaftoralTransport
 
 /// Hands schedules over: each original pauses, and later its copy continues with the first time that the original has left.
 package struct ScheduleMove {
-    /// Stands for the id of an import in the pauses of `export --move`.
-    fileprivate static let export = "export"
+    /// Stands for the id of an import in the pauses of `export --move`. Undoing one move leaves the schedules of others.
+    fileprivate static func export(_ query: String) -> String { "export \(StableHash.workflow(query, in: ""))" }
     /// A copy is read again if its workflow ends while it takes over.
     private static let attemptCount = 5
 
@@ -30,7 +31,9 @@ package struct ScheduleMove {
     /// The runs must be released. Without a source, the originals are as the settings have them.
     package func resume(from source: (any NamespaceClient)?) async throws {
         try await context.each(schedules, showing: "Resuming schedules") { schedule in
-            guard let source else { return try await takeOver(from: schedule, pausedBy: Self.export) }
+            guard let source else {
+                return try await takeOver(from: schedule, pausedBy: Self.export(target.record.query))
+            }
             guard let original = try await SourceSchedule.read(schedule.id, on: source) else { return }
             try await takeOver(from: original, pausedBy: target.record.id)
         }
@@ -116,16 +119,20 @@ package struct ScheduleMove {
 
 extension NamespaceSettings {
     /// Pauses the schedules for `export --move`. Those that were active continue where the export is imported.
-    package mutating func pauseSchedules(on server: any NamespaceClient, _ context: TransferContext) async throws {
+    package mutating func pauseSchedules(query: String, on server: any NamespaceClient, _ context: TransferContext)
+        async throws
+    {
         schedules = try await context.map(schedules) {
-            try await SourceSchedule.pause($0.id, by: ScheduleMove.export, on: server, context)
+            try await SourceSchedule.pause($0.id, by: ScheduleMove.export(query), on: server, context)
         }.compactMap { $0 }
     }
 
     /// Undoes `pauseSchedules`.
-    package static func resumeSchedules(on server: any NamespaceClient, _ context: TransferContext) async throws {
+    package static func resumeSchedules(query: String, on server: any NamespaceClient, _ context: TransferContext)
+        async throws
+    {
         try await context.each(SourceSchedule.ids(on: server), showing: "Resuming schedules") {
-            try await SourceSchedule.resume($0, by: ScheduleMove.export, on: server, context)
+            try await SourceSchedule.resume($0, by: ScheduleMove.export(query), on: server, context)
         }
     }
 }

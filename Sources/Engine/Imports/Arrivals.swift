@@ -114,7 +114,9 @@ private struct ArrivingRun {
 
     /// Nil: this read replaces the one that the cluster has.
     private func outcome(keeping known: Execution) throws(ExecutionRejection) -> Arrival? {
-        guard engine.isRun(known, of: state.request.workflowID, in: engine.scope.number) else {
+        guard engine.isRun(known, of: state.request.workflowID, in: engine.scope.number),
+            known.request.workflowType.name.isExactly(state.request.workflowType.name)
+        else {
             throw .exists("another namespace or workflow of this cluster has the id of \(name): delete that run first")
         }
         if known.state.isDeleted { throw .exists("\(name) is still being deleted here: try again in a minute") }

@@ -38,6 +38,16 @@ package struct HoldPart: RunPart {
     func release(_ change: inout Change) {
         clear()
         if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
+        // No worker could take an attempt or send a heartbeat meanwhile, so those timeouts begin again.
+        for index in 0..<run.activities.open.count {
+            run.activities.modify(index) { [now = change.now] in
+                if $0.isStarted {
+                    $0.heartbeatMilliseconds = now
+                } else {
+                    $0.attemptMilliseconds = max($0.attemptMilliseconds, now)
+                }
+            }
+        }
         run.activities.requeue(&change)
     }
 

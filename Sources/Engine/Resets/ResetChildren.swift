@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
@@ -21,6 +22,8 @@ struct ResetChildren {
 extension Resets {
     /// Runs of one child that the entry of a reset follows, from the last one that its proposer has found.
     private static let followedRunCountMax = 4
+    /// Imported runs of one child that its parent follows. Forged histories may name each other as their successors.
+    private static let importedRunCountMax: Int32 = 10_000
 
     func findChildren(
         of base: Execution, for reset: ExecutionCommand.Reset, in namespace: Namespace,
@@ -60,6 +63,7 @@ extension Resets {
         }
         if let newest = run(""), newest.state.firstRunID == child.runID { return .found(newest) }
         guard let known = run(runID) else { return .gone }
+        if known.hold.isImported, !known.state.resetRunID.isEmpty { return .unread(runID: known.state.resetRunID) }
         guard known.state.resetRun > 0 else { return known.nextRunID.map { .unread(runID: $0) } ?? .found(known) }
         let next = followsIndexes ? lookUp(.index(known.state.resetRun))?.state.runID ?? "" : known.state.resetRunID
         return next.isEmpty ? .gone : .unread(runID: next)
@@ -77,7 +81,12 @@ extension Resets {
         let last = lastRun(
             of: adoption.child.execution, from: adoption.runID, in: engine.scope, followsIndexes: false, engine.lookUp)
         engine.update(parent, &change) { parent, change in
-            if let next = adopt(adoption.child, last, for: parent, &change) { parent.outbox.sendFirst([next]) }
+            guard case .adoption(var next)? = adopt(adoption.child, last, for: parent, &change)?.content else { return }
+            let isImported = engine.lookUp(.runID(UTF8Key(adoption.runID)))?.hold.isImported == true
+            next.importedCount = adoption.importedCount + (isImported ? 1 : 0)
+            if next.importedCount < Self.importedRunCountMax {
+                parent.outbox.sendFirst([.init(content: .adoption(next))])
+            }
         }
     }
 
@@ -90,6 +99,8 @@ extension Resets {
             return OutgoingMessage(content: .adoption(.init(child: child, runID: runID)))
         }
         guard case .found(let last) = last else { return nil }
+        // The next run has not arrived. It finds its parent at its own release.
+        if last.hold.isImported, last.nextRunID != nil { return nil }
         if let event = last.history.last, let end = last.children.childEnd(event, child.initiatedEventID) {
             run.children.didEnd(end, &change)
             return nil

@@ -29,6 +29,11 @@ simulate() { make simulate COUNT="${COUNT:-1000}" && make simulate-speed; }
 models() { scripts/deps.sh spin gcc && scripts/check-models.sh; }
 kills() { make crash; }
 churn() { make churn; }
+cold() {
+    local python
+    make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_COLD_RUNS=10000 RAFTORAL_COLD_RATE=200 "$python" -m pytest -qs Tests/Python/test_cold_storage.py -k away
+}
 equal() {
     local python
     make simulate COUNT="${COUNT:-1000}" EQUAL=1 && make build && python=$(scripts/venv.sh) || return
@@ -94,7 +99,7 @@ tenants() { make bench-tenants; }
 exports() { make bench-import; }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn equal temporal everything promotion failover kubernetes ui seaweedfs jwt login bounds address thread benchmarks tenants exports soak)
+all=(dist packages cluster versions migration examples simulate models kills churn cold equal temporal everything promotion failover kubernetes ui seaweedfs jwt login bounds address thread benchmarks tenants exports soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

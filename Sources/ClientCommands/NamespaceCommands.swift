@@ -24,8 +24,19 @@ package struct NamespaceCommand: ParsableCommand {
         @Option(help: "What the namespace is for.") var description: String = ""
         @Option(help: "The address of its owner.") var email: String = ""
         @Option(help: "KEY=VALUE, stored with the namespace. May be repeated.") var data: [String] = []
+        @Option(
+            help: ArgumentHelp(
+                "Export ended workflows to cold storage before retention deletes them: on, off, or a --cold-storage of the nodes.",
+                valueName: "place"))
+        var export: String?
+
+        var archival: Temporal.ArchivalState { export.map { $0 == "off" ? .disabled : .enabled } ?? .unspecified }
+        var archivalURI: String { export == "on" || export == "off" ? "" : export ?? "" }
 
         func validate() throws {
+            if export == "" {
+                throw ValidationError("--export is empty: give on, off, or a --cold-storage of the nodes.")
+            }
             guard let text = data.first(where: { !$0.contains("=") || $0.hasPrefix("=") }) else { return }
             throw ValidationError("--data is KEY=VALUE, not '\(text.escapingControls())'.")
         }
@@ -49,7 +60,8 @@ package struct NamespaceCommand: ParsableCommand {
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.RegisterNamespaceRequest(
                 namespace: target.name, description: details.description, ownerEmail: details.email,
-                workflowExecutionRetentionPeriod: .init(seconds: retention.seconds), data: details.pairs)
+                workflowExecutionRetentionPeriod: .init(seconds: retention.seconds), data: details.pairs,
+                historyArchivalState: details.archival, historyArchivalUri: details.archivalURI)
             try await client.write(request)
             do throws(ClientFailure) { try await client.set(limits, of: target.name) } catch {
                 throw ClientFailure(
@@ -71,7 +83,7 @@ package struct NamespaceCommand: ParsableCommand {
             view.usage = await client.usage(.init(namespace: target.name), "the usage").map(NamespaceUsageView.init)
             guard options.output == .table else { return Console.json(view) }
             Console.show("\(view.name), id \(view.id): \(view.state)")
-            Console.show("retention \(view.retention)")
+            Console.show(view.keeping)
             if !view.description.isEmpty { Console.show("description \(view.description)") }
             if !view.email.isEmpty { Console.show("email \(view.email)") }
             for (key, value) in view.data.sorted(by: <) { Console.show("data \(key)=\(value)") }
@@ -112,19 +124,23 @@ package struct NamespaceCommand: ParsableCommand {
 
         private var changesDetails: Bool {
             retention != nil || !details.description.isEmpty || !details.email.isEmpty || !details.data.isEmpty
+                || details.export != nil
         }
 
         func validate() throws {
             guard !changesDetails, limits.values.isEmpty else { return }
             throw ValidationError(
-                "Give what to change: --retention, --description, --email, --data, or a limit such as --max-running.")
+                "Give what to change: --retention, --description, --email, --data, --export, or a limit such as --max-running."
+            )
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.UpdateNamespaceRequest(
                 namespace: target.name,
                 updateInfo: .init(description: details.description, ownerEmail: details.email, data: details.pairs),
-                config: retention.map { .init(workflowExecutionRetentionTtl: .init(seconds: $0.seconds)) })
+                config: .init(
+                    workflowExecutionRetentionTtl: retention.map { .init(seconds: $0.seconds) },
+                    historyArchivalState: details.archival, historyArchivalUri: details.archivalURI))
             let expiredCount = try await confirmRetention(client)
             // The limits need the higher role, so a refusal comes before any run is deleted.
             try await client.set(limits, of: target.name)
@@ -137,9 +153,14 @@ package struct NamespaceCommand: ParsableCommand {
 
         /// Returns how many runs a shorter retention deletes. It is nil for another change, and if the node does not tell.
         private func confirmRetention(_ client: ClusterClient) async throws(ClientFailure) -> Int64? {
-            guard let retention else { return nil }
-            let present = try await client.namespace(target.name).retentionSeconds ?? TimeSpan.forever.seconds
-            guard retention.seconds < present else { return nil }
+            guard details.archival != .enabled, self.retention != nil || details.export != nil else { return nil }
+            let view = try await client.namespace(target.name)
+            let present = view.retentionSeconds ?? TimeSpan.forever.seconds
+            let retention = self.retention ?? TimeSpan(seconds: present)
+            // With cold storage, runs are lost only if it is turned off while they wait for it.
+            guard view.coldStorage == nil ? retention.seconds < present : details.archival == .disabled else {
+                return nil
+            }
             let request = GetNamespaceUsageRequest(namespace: target.name, retentionSeconds: retention.seconds)
             let count = await client.usage(request, "the number of expiring runs")?.expiringCount
             // A script that redirects any stream has nobody to answer.
@@ -201,7 +222,7 @@ extension ClusterClient {
         var view = try await namespace(name)
         view.expiredRuns = expiredCount
         let deletion = expiredCount.flatMap { $0 > 0 ? "; \(endedRuns($0)) deleted" : nil } ?? ""
-        report(view, "✓ namespace \(name) \(change); retention \(view.retention)\(deletion)")
+        report(view, "✓ namespace \(name) \(change); \(view.keeping)\(deletion)")
     }
 
     fileprivate func set(_ limits: NamespaceLimitOptions, of name: String) async throws(ClientFailure) {
@@ -227,6 +248,9 @@ private struct NamespaceView: Encodable {
     var usage: NamespaceUsageView?
     /// The runs that a shorter retention has deleted.
     var expiredRuns: Int64?
+    var coldStorage: String?
+
+    var keeping: String { "retention \(retention)" + (coldStorage.map { ", then cold storage in \($0)" } ?? "") }
 
     init(_ answer: Temporal.DescribeNamespaceResponse) {
         let info = answer.namespaceInfo ?? .init()
@@ -234,6 +258,7 @@ private struct NamespaceView: Encodable {
         (name, id, description, email, data) = (info.name, info.id, info.description, info.ownerEmail, info.data)
         state = info.state == .deprecated ? "deprecated" : "registered"
         retention = span.description
+        coldStorage = answer.config?.historyArchivalState == .enabled ? answer.config?.historyArchivalUri : nil
         retentionSeconds = span.seconds < TimeSpan.forever.seconds ? span.seconds : nil
     }
 }

@@ -42,7 +42,13 @@ extension ClusterClient {
 
     /// The given run, or the newest one by its own id: the repetition of a call must not hit a newer run.
     func resolve(_ run: String?, of workflow: String, in namespace: String) async throws(ClientFailure) -> RunNames {
-        do throws(ClientFailure) { return try await describe(run, of: workflow, in: namespace).summary.names } catch {
+        do throws(ClientFailure) {
+            let answer = try await describe(run, of: workflow, in: namespace)
+            guard answer.isExported else { return answer.summary.names }
+            throw ClientFailure(
+                "workflow '\(workflow.escapingControls())' is only in cold storage: 'raftoral workflow describe' shows it",
+                .notFound)
+        } catch {
             // The description may be too large for an answer, and the short id does without it.
             guard let id = run.flatMap(RunID.init), error.exit != .notFound else { throw error }
             return RunNames(id: id, uuid: "")

@@ -83,6 +83,7 @@ package enum WorkflowCommands {
             let queue = summary.taskQueue.isEmpty ? "" : ", task queue \(summary.taskQueue)"
             let place = summary.isSwift ? ", owner node \(summary.ownerNodeID), epoch \(summary.epoch)" : queue
             Console.show("status \(waits.status(of: summary))\(place)")
+            if answer.isExported { Console.show("in cold storage") }
             if !summary.stalled.isEmpty { Console.show("stalled: \(summary.stalled)") }
             let end =
                 summary.status.isEnded ? ", took \(age(summary.startedMilliseconds, summary.endedMilliseconds))" : ""

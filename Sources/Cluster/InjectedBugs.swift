@@ -54,6 +54,8 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let changesRequestIDs = NodeInjectedBugs(rawValue: 1 << 48)
     /// A run that continues as new does not pass on its completion callbacks.
     public static let forgetsCallbacks = NodeInjectedBugs(rawValue: 1 << 49)
+    /// The leader takes a failed upload to cold storage for a successful one.
+    public static let ignoresFailedExports = NodeInjectedBugs(rawValue: 1 << 34)
     /// A query waits for a moment without any workflow task.
     public static let queriesWaitForIdleness = NodeInjectedBugs(rawValue: 1 << 19)
     /// A poll whose task has ended before it was sent is neither answered nor queued again.

@@ -62,6 +62,9 @@ public struct NodeConfiguration: Sendable {
     public var advertisedURL: String?
     /// Where the cluster keeps its log and images, so that it survives the loss of all nodes. Give all nodes the same value.
     public var archive: ArchiveConfiguration?
+    /// The folders and buckets (`s3://BUCKET/PREFIX`) to which namespaces may export their runs before retention deletes them.
+    /// The first one is the default. Give all nodes the same values.
+    public var coldStorage: [String] = []
     /// Metrics that the program counts by itself; they appear beside those of the node.
     public var metrics = MetricsRegistry()
     /// Set for `raftoral dev`. Such a node takes no connection before `Node.beginDevelopment`.

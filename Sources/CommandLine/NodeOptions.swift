@@ -39,6 +39,12 @@ struct NodeOptions: ParsableArguments {
 
     @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
 
+    @Option(
+        help: ArgumentHelp(
+            "Let namespaces export ended runs to s3://BUCKET/PREFIX or to a folder that all nodes share. May be repeated.",
+            valueName: "location"))
+    var coldStorage: [String] = []
+
     @OptionGroup(title: "Archive") var archiving: ArchiveOptions
 
     @OptionGroup(title: "TLS and access") var security: SecurityOptions
@@ -67,6 +73,7 @@ struct NodeOptions: ParsableArguments {
             hostName: ProcessInfo.processInfo.hostName)
         configuration.clientAddress = clientAddress
         configuration.archive = archiving.configuration
+        configuration.coldStorage = coldStorage
         configuration.abandonedArchiveIndex = archiving.abandonArchive
         configuration.auditLog = audit.auditLog
         http.apply(to: &configuration)

@@ -27,8 +27,6 @@ public struct EngineInjectedBugs: Sendable {
     public var forgetsSignalsOfEarlierRuns = false
     /// A run whose worker pins it follows its target all the same.
     public var forgetsPins = false
-    /// The leader takes a failed upload to cold storage for a successful one.
-    public var ignoresFailedExports = false
     /// A quota also refuses the repetition of a start that has succeeded.
     public var checksQuotaFirst = false
     /// Deleted runs still count for the stored bytes of their namespace.

@@ -36,7 +36,7 @@ public final class Node {
     package let workflows: Workflows
     package var auditor: (any Auditor)? { cluster.router.auditor }
 
-    private init(_ cluster: Cluster, registry: WorkflowRegistry) {
+    private init(_ cluster: Cluster, registry: WorkflowRegistry, coldStores: [any ObjectStore]) {
         guard let machine = cluster.machine as? EngineMachine else {
             invariantBroken("the cluster has the machine that it was given")
         }
@@ -45,6 +45,7 @@ public final class Node {
         workflows.zones.files = SystemZones.read
         workflows.register(on: cluster.router)
         for feature in Self.features { feature.start(in: workflows, cluster.router) }
+        ColdStores.start(coldStores, in: workflows)
         cluster.add(workflows)
         cluster.onCommand = workflows.propose
     }
@@ -64,14 +65,14 @@ public final class Node {
     /// - Parameter wire: adds to the cluster before it takes its first connection.
     package static func start(
         _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry, logger: Logger,
-        report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void
+        report: @escaping (StartEvent) -> Void, coldStores: [any ObjectStore] = [], wire: @escaping (Cluster) -> Void
     ) async throws(NodeError) -> Node {
         var node: Node?
         let machines = machines(configuration) { logger.notice("\($0)") }
         _ = try await Cluster.start(
             configuration, environment: environment, machines: machines, logger: logger, report: report
         ) {
-            node = Node($0, registry: registry)
+            node = Node($0, registry: registry, coldStores: coldStores)
             wire($0)
         }
         guard let node else { throw .stopped }

@@ -14,7 +14,7 @@ package enum ObjectStores {
         guard !hasScheme, !location.isEmpty, !location.utf8.contains(0) else {
             throw ObjectStoreError(
                 .refused,
-                "the location of an archive is s3://BUCKET/PREFIX or the path of a folder. "
+                "a location is s3://BUCKET/PREFIX or the path of a folder. "
                     + "For a store other than Amazon's, write s3:// too, and set AWS_ENDPOINT_URL")
         }
         return FolderStore(location, on: loop)
@@ -25,7 +25,7 @@ package enum ObjectStores {
 enum ObjectName {
     static func isValid(_ name: some StringProtocol) -> Bool {
         var isAtStart = true
-        for byte in name.utf8 {
+        for byte in name.utf8.dropLast(name.hasSuffix(".jsonl") ? 6 : 0) {
             let isSlash = byte == UInt8(ascii: "/")
             let isPlain =
                 byte &- UInt8(ascii: "0") < 10 || (byte | 0x20) &- UInt8(ascii: "a") < 26 || byte == UInt8(ascii: "-")

@@ -103,6 +103,9 @@ public final class RunningNode: WorkflowClient {
         let workflows = registry
         try configuration.prepareOutsideCalls()
         let archive = try await ArchiveSetup.open(for: configuration, on: loop, disk: disk, logger: logger)
+        let coldStores = try await loop.hop { () -> Result<LoopOwned<[any ObjectStore]>, any Error> in
+            Result { LoopOwned(try configuration.openColdStorage(on: loop), by: loop) }
+        }.get()
         let auditLog = try configuration.openAuditLog()
         var isStarted = false
         defer { if !isStarted { auditLog?.close() } }
@@ -143,7 +146,7 @@ public final class RunningNode: WorkflowClient {
             do throws(NodeError) {
                 let node = try await Node.start(
                     configuration, environment: security.environment, registry: workflows, logger: logger,
-                    report: report
+                    report: report, coldStores: coldStores.value
                 ) {
                     WebServer.start(in: $0)
                     archive?.value.start(in: $0)

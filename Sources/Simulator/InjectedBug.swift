@@ -129,6 +129,7 @@ public struct InjectedBug: Sendable {
         scenarioBug("callbacks are lost at continue-as-new", .forgetsCallbacks, .nexus),
         scenarioBug("queries wait until a run is idle", .queriesWaitForIdleness, .queries),
         scenarioBug("a callback without a response counts as delivered", .dropsUnansweredCallbacks, .urls),
+        scenarioBug("a failed export counts as done", .ignoresFailedExports, .coldStorage),
         scenarioBug("polls of ended tasks are forgotten", .forgetsPolls, .polls),
         scenarioBug("sticky timeouts are ignored", .ignoresStickyTimeouts, .stickyQueue),
         scenarioBug("pinned runs follow the current version", .forgetsPins, .versions),

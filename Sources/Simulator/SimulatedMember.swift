@@ -24,6 +24,7 @@ final class SimulatedMember {
     private(set) weak var cluster: Cluster?
     private var machineDisk: MachineDisk?
     private var store: SimulatedBucket.Client?
+    private var coldStores: [SimulatedBucket.Client] = []
     private var life = 0
     private let driftPartsPerMillion: Int64
     private var wallOffsetMilliseconds: Int64
@@ -73,6 +74,7 @@ final class SimulatedMember {
         let machineDisk = MachineDisk(disk, liesAboutSync: simulation.options.bugs.contains(.lyingDisk))
         self.loop = loop
         self.machineDisk = machineDisk
+        coldStores = [SimulatedBucket.Client(simulation.coldBucket, on: loop)]
         store = simulation.archive.map { SimulatedBucket.Client($0.bucket, on: loop) }
         state = .starting
         if let nodeID { simulation.checker.lifeBegins(nodeID) }
@@ -111,7 +113,7 @@ final class SimulatedMember {
         do throws(NodeError) {
             let started = try await Node.start(
                 configuration, environment: environment, registry: simulation.registry, logger: logger,
-                report: { _ in }, wire: wire)
+                report: { _ in }, coldStores: coldStores, wire: wire)
             guard life == self.life, state == .starting else { return started.abandon() }
             state = .running
             node = started
@@ -178,6 +180,7 @@ final class SimulatedMember {
             ended?.abandon()
             simulation.standbys?.stop(on: self)
             store.take()?.abandon()
+            coldStores.popLast()?.abandon()
         }
     }
 

@@ -25,6 +25,7 @@ final class Simulation {
     let registry: WorkflowRegistry
     let schedule: [Fault]
     let archive: SimulatedArchive?
+    let coldBucket: SimulatedBucket
     /// With these, every machine is a standby before it runs a node.
     var standbys: Standbys?
     /// After a planned switch, the clients also call this cluster.
@@ -88,6 +89,7 @@ final class Simulation {
         } else {
             archive = other?.archive
         }
+        coldBucket = if let other { other.coldBucket } else { SimulatedBucket(world) }
         random = world.random("driver")
         var registry = WorkflowRegistry()
         SimulatedWorkflow.register(in: &registry, effects)

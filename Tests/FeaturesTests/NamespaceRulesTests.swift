@@ -35,7 +35,7 @@ final class NamespaceRulesTests: XCTestCase {
         XCTAssertEqual(NamespaceRules.milliseconds(.init(seconds: 2, nanos: 5_000_000)), 2_005)
     }
 
-    func test_archivalAndOtherClustersAreRefused() {
+    func test_visibilityArchivalAndOtherClustersAreRefused() {
         XCTAssertNil(registration { ($0.historyArchivalState, $0.activeClusterName) = (.disabled, "active") })
         XCTAssertNotNil(registration { $0.visibilityArchivalState = .enabled })
         XCTAssertNotNil(registration { $0.clusters = [.init(clusterName: "other")] })
@@ -55,7 +55,7 @@ final class NamespaceRulesTests: XCTestCase {
             .init(updateInfo: .init(state: .registered)), .init(updateInfo: .init(state: .deleted)),
             .init(config: .init(workflowExecutionRetentionTtl: .init(seconds: 9))),
             .init(config: .init(badBinaries: [10, 0])),
-            .init(config: .init(historyArchivalState: .enabled)),
+            .init(config: .init(visibilityArchivalState: .enabled)),
             .init(replicationConfig: .init(activeClusterName: "other")),
             .init(replicationConfig: .init(state: .handover)),
         ] {

@@ -4,7 +4,7 @@ import hashlib
 import re
 
 import pytest
-from nodes import leader_and_followers
+from nodes import leader_and_followers, wait_for
 from page_browser import Tab, launch_browser
 from playwright.sync_api import expect
 from temporal_player import Player
@@ -140,3 +140,17 @@ def test_without_a_majority_the_page_names_the_nodes_to_bring_back(browser, proc
         survivor.end()
         tab.shows(f"{survivor.address} does not answer", "patient")
         expect(tab.page).to_have_title(re.compile("^No answer"))
+
+
+def test_the_search_finds_a_run_in_cold_storage(browser, processes):
+    node = processes.node("--bootstrap", "--min-retention", "1s", "--cold-storage", "cold").wait_until_running()
+    for words in (
+        ("namespace", "update", "default", "--retention", "1s", "--export", "on"),
+        ("workflow", "start", "--type", "fibonacci", "--id", "old-one", "--input", '{"n":3}', "--wait"),
+    ):
+        assert processes.run(*words, "--address", node.address)[0] == 0
+    wait_for("the run has left", lambda: "old-one" not in processes.run("workflow", "list", "--address", node.address)[1])
+    with Tab(browser, node) as tab:
+        tab.open("workflows", q="old-one")
+        tab.page.get_by_text("from cold storage").click()
+        tab.shows("fibonacci", "Completed")

@@ -305,6 +305,7 @@ interface Calls {
   ListNexusEndpoints: Paged & { endpoints?: Endpoint[] };
   ListWorkflowExecutions: Paged & { executions?: RunInfo[] };
   CountWorkflowExecutions: { count?: string; groups?: { groupValues?: Payload[]; count?: string }[] };
+  DescribeNamespace: { config?: { historyArchivalState?: string } };
   DescribeWorkflowExecution: Description;
   GetWorkflowExecutionHistory: Paged & { history?: { events?: HistoryEvent[] } };
   StartWorkflowExecution: Strings<"runId">;

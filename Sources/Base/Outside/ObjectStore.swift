@@ -1,5 +1,6 @@
 /// A bucket or a folder whose objects are created, and never replaced. Reads and lists show every completed write. Names are
-/// relative to the location of the store, and consist of ASCII letters, digits, `-` and `/`. Confined to the loop.
+/// relative to the location of the store, and consist of ASCII letters, digits, `-` and `/`; they may end with `.jsonl`.
+/// Confined to the loop.
 ///
 /// Each call completes once, in bounded time, and never before it has returned. It makes one attempt; callers repeat it.
 package protocol ObjectStore: AnyObject {

@@ -38,6 +38,11 @@ extension ConfigFindings {
                 }
             }
         }
+        attempt {
+            let loop = try EventLoop()
+            defer { loop.close() }
+            _ = try configuration.openColdStorage(on: loop)
+        }
         if node.hasAddress { checkPlaces(of: node.settings) }
     }
 

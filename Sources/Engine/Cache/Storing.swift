@@ -112,7 +112,7 @@ extension ExecutionMachine {
         }
         for (number, count) in totals.byteCounts { namespaces[number: number]?.storedByteCount = count }
         (endedCounts, firstUncachedDeadline) = (totals.endedCounts, totals.firstDeadline)
-        namespaces.didPurge(leaving: totals.oldestEnds, at: .max)
+        namespaces.didPurge(leaving: totals.oldestEnds)
         for (number, slot, isOfRuns, count) in totals.slots {
             namespaces[number: number]?.slotCounts.add(count, to: slot, isOfRuns: isOfRuns)
         }

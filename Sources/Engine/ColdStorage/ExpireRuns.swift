@@ -26,8 +26,9 @@ extension NamespaceRecord {
     /// - Parameter wanted: nil if only the retention changes.
     mutating func changeColdStorage(to wanted: ColdStorage?) throws(ExecutionRejection) {
         guard var cold = wanted ?? coldStorage else { return }
-        guard cold.marker == coldStorage?.marker ?? cold.marker else {
-            throw .precondition("another call has just set up the cold storage of namespace '\(name)': try again")
+        // A namespace that has taken the name of a deleted one must not get its folder.
+        guard cold.marker == coldStorage?.marker ?? cold.marker, number == 0 || cold.folder.hasSuffix(id) else {
+            throw .precondition("another call has just changed namespace '\(name)': try again")
         }
         (cold.generation, cold.lastRun) = ((coldStorage?.generation ?? 0) &+ 1, 0)
         coldBox = .coldStorage(cold)
@@ -41,14 +42,29 @@ extension Namespace {
         return max(record.expiredMilliseconds, retention > 0 ? milliseconds &- retention : 0)
     }
 
-    /// When the oldest run that may await its export has passed the retention.
-    package var exportDueMilliseconds: Int64? {
-        guard let oldest = oldestEndMilliseconds, record.retentionMilliseconds > 0 else { return nil }
-        return max(oldest, record.expiredMilliseconds) &+ record.retentionMilliseconds
+    /// For how many milliseconds the oldest run that may await its export has been past the retention.
+    package func exportLag(at milliseconds: Int64) -> Int64 {
+        guard let oldest = oldestEndMilliseconds else { return 0 }
+        return max(0, exportLimit(at: milliseconds) &- max(oldest, record.expiredMilliseconds))
     }
 
     /// The time by which a run is retained that arrives ended. It never lies among the times that the export may have passed.
     func retainedEnd(ofImported closedMilliseconds: Int64, at milliseconds: Int64) -> Int64 {
         exportsRuns ? max(closedMilliseconds, exportLimit(at: milliseconds) &+ 1) : closedMilliseconds
+    }
+}
+
+extension Execution {
+    /// An ended run on its way to or from cold storage. It belongs to no machine.
+    package convenience init(exported state: ExecutionState, id: RunID, history: [UInt8], in record: NamespaceRecord)
+        throws(ImpossibleContent)
+    {
+        try self.init(of: state, id: id, history: history)
+        guard !isRunning, kind == .workflow else { throw ImpossibleContent("run \(id) is no ended workflow") }
+        (namespace, isExported) = (Namespace(record), true)
+        // This undoes `retainedEnd`.
+        if let end = self.history.event(self.history.count)?.eventTime {
+            self.state.closedMilliseconds = min(state.closedMilliseconds, end.milliseconds)
+        }
     }
 }

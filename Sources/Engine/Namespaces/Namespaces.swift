@@ -11,7 +11,8 @@ public final class Namespace {
     public internal(set) var runningCount = 0
     /// No ended run of this node's store or cache has ended earlier; nil when there is none.
     var oldestEndMilliseconds: Int64?
-    var newestEndMilliseconds: Int64 = 0
+    /// The oldest end that the last batch with deletions has not seen. That of an imported run may be older than all others.
+    var oldestUnseenEndMilliseconds = Int64.max
 
     package internal(set) var slotCounts = SlotCounts()
     /// Nil while the namespace has no deployments and no pinned runs.
@@ -169,28 +170,29 @@ public final class Namespaces {
     // MARK: - Retention
 
     func didEnd(in namespace: Namespace, at milliseconds: Int64) {
-        namespace.newestEndMilliseconds = max(namespace.newestEndMilliseconds, milliseconds)
+        namespace.oldestUnseenEndMilliseconds = min(namespace.oldestUnseenEndMilliseconds, milliseconds)
         guard milliseconds < namespace.oldestEndMilliseconds ?? .max else { return }
         namespace.oldestEndMilliseconds = milliseconds
         if let time = namespace.purgeMilliseconds { purgeMilliseconds = min(time, purgeMilliseconds ?? .max) }
     }
 
-    /// - Parameter oldestEnds: of the ended runs that the store had left at `milliseconds`; nil where it had none.
-    package func didPurge(leaving oldestEnds: [Namespace.Number: Int64?], at milliseconds: Int64) {
+    /// - Parameter oldestEnds: of the ended runs that the store has left; nil where it has none.
+    package func didPurge(leaving oldestEnds: [Namespace.Number: Int64?]) {
         guard !oldestEnds.isEmpty else { return }
         for (number, oldest) in oldestEnds {
             guard let namespace = self[number: number] else { continue }
-            let hasNewer = namespace.newestEndMilliseconds >= milliseconds
-            namespace.oldestEndMilliseconds = oldest ?? (hasNewer ? milliseconds : nil)
+            let end = min(oldest ?? .max, namespace.oldestUnseenEndMilliseconds)
+            namespace.oldestEndMilliseconds = end == .max ? nil : end
         }
         schedulePurge()
     }
 
-    /// The namespaces that have expired runs, and the time before which these ended.
+    /// For a batch that has all changed runs: the namespaces that have expired runs, and the time before which these ended.
     package func expiries(at milliseconds: Int64) -> [(namespace: Namespace.Number, milliseconds: Int64)] {
         guard purgeMilliseconds != nil else { return [] }
         return all.filter { $0.oldestEndMilliseconds ?? .max < $0.expiry(at: milliseconds) }.map {
-            ($0.number, $0.expiry(at: milliseconds))
+            $0.oldestUnseenEndMilliseconds = .max
+            return ($0.number, $0.expiry(at: milliseconds))
         }
     }
 

@@ -33,6 +33,8 @@ public final class Execution {
     package internal(set) var isHeld = false
     /// Below level 7: entries no longer find the run.
     package internal(set) var isForgotten = false
+    /// The run was read from cold storage.
+    package internal(set) var isExported = false
     /// Nil outside a machine, and when the namespace has been deleted before the run was fetched.
     package internal(set) var namespace: Namespace?
     /// Cached size of the payloads of the buffered events.

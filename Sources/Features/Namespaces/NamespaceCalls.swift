@@ -17,6 +17,12 @@ package struct NamespaceCalls: FeatureCalls {
     private static let pageSizeMax = 400
 
     private var node: NodeContext { workflows.node }
+    private var coldStores: ColdStores {
+        guard let stores = workflows.runs.exported as? ColdStores else {
+            invariantBroken("each node has its cold stores")
+        }
+        return stores
+    }
     private var rules: NamespaceRules {
         NamespaceRules(retentionMillisecondsMin: Int64(node.limits.workflow.retentionMillisecondsMin))
     }
@@ -113,7 +119,8 @@ package struct NamespaceCalls: FeatureCalls {
                 supportsSchedules: true),
             config: .init(
                 workflowExecutionRetentionTtl: Temporal.Duration(milliseconds: retention),
-                historyArchivalState: .disabled, visibilityArchivalState: .disabled),
+                historyArchivalState: namespace.exportsRuns ? .enabled : .disabled,
+                historyArchivalUri: record.coldStorage?.location ?? "", visibilityArchivalState: .disabled),
             replicationConfig: .init(
                 activeClusterName: Workflows.clusterName, clusters: [.init(clusterName: Workflows.clusterName)],
                 state: .normal))
@@ -123,12 +130,27 @@ package struct NamespaceCalls: FeatureCalls {
 
     func registerNamespace(_ call: any ServiceCall, _ request: Temporal.RegisterNamespaceRequest) {
         guard call.accept(unless: rules.problem(request)) else { return }
-        let record = NamespaceRecord(
+        var record = NamespaceRecord(
             name: request.namespace, id: node.makeRunID(), description: request.description,
             ownerEmail: request.ownerEmail,
             data: request.data,
             retentionMilliseconds: NamespaceRules.milliseconds(request.workflowExecutionRetentionPeriod) ?? 0)
-        workflows.execute(.registerNamespace(record: record), in: defaultNamespace, for: call)
+        func register(_ cold: ColdStorage?) {
+            record.coldBox = cold.map { .coldStorage($0) }
+            workflows.execute(.registerNamespace(record: record), in: defaultNamespace, for: call)
+        }
+        guard request.historyArchivalState == .enabled || !request.historyArchivalUri.isEmpty else {
+            return register(nil)
+        }
+        workflows.read(for: call) { engine in
+            // Programs register their namespace at each start, which must not leave a marker each time.
+            guard engine.namespaces[record.name] == nil else {
+                _ = call.succeeded(.success(.refused(.namespaceExists(record.name))))
+                return
+            }
+            coldStores.prepare(
+                request.historyArchivalState, uri: request.historyArchivalUri, for: record, call, register)
+        }
     }
 
     func updateNamespace(_ call: any ServiceCall, _ request: Temporal.UpdateNamespaceRequest) {
@@ -136,16 +158,21 @@ package struct NamespaceCalls: FeatureCalls {
         workflows.read(name, for: call) { namespace in
             guard call.accept(unless: rules.problem(request, namespace.record)) else { return }
             let info = request.updateInfo ?? .init()
-            let update = ExecutionCommand.UpdateNamespace(
+            var update = ExecutionCommand.UpdateNamespace(
                 description: info.description, ownerEmail: info.ownerEmail, data: info.data,
                 retentionMilliseconds: request.config?.workflowExecutionRetentionTtl.map {
                     NamespaceRules.milliseconds($0) ?? -1
                 } ?? 0,
                 deprecates: info.state == .deprecated)
-            workflows.execute(.updateNamespace(update), in: name, for: call) { _ in
-                let now = description(of: workflows.engine.namespaces[name] ?? namespace)
-                return Temporal.UpdateNamespaceResponse(
-                    namespaceInfo: now.namespaceInfo, config: now.config, replicationConfig: now.replicationConfig)
+            let config = request.config ?? .init()
+            coldStores.prepare(config.historyArchivalState, uri: config.historyArchivalUri, for: namespace.record, call)
+            { cold in
+                update.coldStorage = cold
+                workflows.execute(.updateNamespace(update), in: name, for: call) { _ in
+                    let now = description(of: workflows.engine.namespaces[name] ?? namespace)
+                    return Temporal.UpdateNamespaceResponse(
+                        namespaceInfo: now.namespaceInfo, config: now.config, replicationConfig: now.replicationConfig)
+                }
             }
         }
     }

@@ -21,7 +21,7 @@ struct NamespaceRules {
 
     func problem(_ request: Temporal.RegisterNamespaceRequest) -> String? {
         Self.problem(name: request.namespace) ?? problem(retention: request.workflowExecutionRetentionPeriod)
-            ?? Self.problem(archival: [request.historyArchivalState, request.visibilityArchivalState])
+            ?? Self.problem(archival: request.historyArchivalState, request.visibilityArchivalState)
             ?? Self.problem(clusters: request.clusters, active: request.activeClusterName)
     }
 
@@ -46,7 +46,7 @@ struct NamespaceRules {
         {
             return problem
         }
-        return Self.problem(archival: [config.historyArchivalState, config.visibilityArchivalState])
+        return Self.problem(archival: config.historyArchivalState, config.visibilityArchivalState)
             ?? Self.problem(clusters: replication.clusters, active: replication.activeClusterName)
     }
 
@@ -70,9 +70,14 @@ struct NamespaceRules {
             "A valid retention period is not set on request. It must be at least \(shown) (--min-retention); 876000h keeps all runs."
     }
 
-    private static func problem(archival states: [Temporal.ArchivalState]) -> String? {
-        states.allSatisfy { $0 == .unspecified || $0 == .disabled }
-            ? nil : "Raftoral has no archival: choose a longer retention instead"
+    private static func problem(archival history: Temporal.ArchivalState, _ visibility: Temporal.ArchivalState)
+        -> String?
+    {
+        guard history == .unspecified || history == .disabled || history == .enabled else {
+            return "history_archival_state is neither ENABLED nor DISABLED"
+        }
+        return visibility == .unspecified || visibility == .disabled
+            ? nil : "Raftoral has no visibility archival: enable history archival, and query its files"
     }
 
     private static func problem(clusters: [Temporal.ClusterReplicationConfig], active: String) -> String? {

@@ -6,7 +6,12 @@ import RaftoralTemporalMessages
 
 extension VisibilityCalls {
     func describeWorkflowExecution(_ call: any ServiceCall, _ request: Temporal.DescribeWorkflowExecutionRequest) {
-        workflows.read(request.execution, in: request.namespaceName, for: call) { call.respond($0.description) }
+        guard call.accept(request.execution) else { return }
+        workflows.read(for: call) { [workflows] _ in
+            workflows.findAnywhere(request.execution, in: request.namespaceName, for: call) {
+                call.respond($0.description)
+            }
+        }
     }
 }
 

@@ -57,6 +57,8 @@ export function workflows(visit) {
   let counts = {};
   /** @type {Set<string>} */
   const selected = new Set();
+  /** @type {RunInfo["execution"]} */
+  let exported;
   let newCount = 0;
   let isAllSelected = false;
   let version = 0;
@@ -103,6 +105,17 @@ export function workflows(visit) {
 
   visit.poll(loadRows);
   visit.poll(loadCounts);
+  // Lists do not have the runs in cold storage.
+  visit.poll(async () => {
+    if (text === filter || status) return "done";
+    if (rows?.length !== 0) return undefined;
+    const { config } = await visit.call("DescribeNamespace");
+    if (config?.historyArchivalState !== "ARCHIVAL_STATE_ENABLED") return "done";
+    const answer = await visit.call("DescribeWorkflowExecution", { execution: { workflowId: text } })
+      .catch((error) => (error.code === Code.notFound ? undefined : Promise.reject(error)));
+    exported = answer?.workflowExecutionInfo?.execution;
+    return "done";
+  });
 
   /** @param {string} key */
   const countOf = (key) => (key === "Stuck" && !filter ? int(shared.overview?.stuckCount) : counts[key]);
@@ -164,7 +177,8 @@ export function workflows(visit) {
         ? table(`runs v${shownVersion}`,
           [checkbox("Select this page", rows.map(runId)), "Status", "Workflow id.main", "Type", "Waiting for.wide", "Started.number"],
           rows.map(row))
-        : empty(query() ? "No workflow matches" : "No workflows yet", query() && link(href("workflows"), "Show all workflows"))),
+        : empty(query() ? "No workflow matches" : "No workflows yet", query() && link(href("workflows"), "Show all workflows"),
+          exported && h("p", link(runHref(exported), "Open the workflow with this id from cold storage")))),
       pages.buttons(),
       selected.size > 0 && selection(),
     ];

@@ -24,6 +24,8 @@ public enum ScenarioKind: Sendable {
     case rate
     /// Ended runs of a namespace expire, and the namespace is deleted.
     case retention
+    /// Ended runs go to cold storage.
+    case coldStorage
     /// Runs and their activities wait for limits.
     case limits
     /// A worker deployment ramps to another version and back.
@@ -78,7 +80,7 @@ public enum ScenarioKind: Sendable {
         .pause, .operation,
         .activities,
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
-        .schedule, .urls,
+        .schedule, .urls, .coldStorage,
         .children, .cancellation, .attributes, .cron, .reset, .withStart, .controls, .standaloneEnds, .registry,
         .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas, .move,
     ]
@@ -105,6 +107,7 @@ public enum ScenarioKind: Sendable {
         case .children: Script(client, rule: ChildScenario.rule, write: ChildScenario.write)
         case .cancellation: Script(client, rule: CancellationScenario.rule, write: CancellationScenario.write)
         case .attributes: Script(client, rule: AttributeScenario.rule, write: AttributeScenario.write)
+        case .coldStorage: Script(client, rule: ColdStorageScenario.rule, write: ColdStorageScenario.write)
         case .cron: Script(client, rule: CronScenario.rule, write: CronScenario.write)
         case .reset: Script(client, rule: ResetScenario.rule, write: ResetScenario.write)
         case .withStart: Script(client, rule: WithStartScenario.rule, write: WithStartScenario.write)

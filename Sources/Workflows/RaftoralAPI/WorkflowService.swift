@@ -27,7 +27,7 @@ package struct WorkflowService: NamespaceService {
 
     /// Gives `body` the run, or the newest run of the workflow. The call fails when there is none.
     func find(
-        _ request: any RunRequest, stale: Bool = false, _ call: any ServiceCall,
+        _ request: any RunRequest, stale: Bool = false, includesExported: Bool = false, _ call: any ServiceCall,
         _ body: @escaping (Execution) -> Void
     ) {
         let (workflowID, runID) = (request.workflowID, request.runID)
@@ -36,9 +36,7 @@ package struct WorkflowService: NamespaceService {
             return call.fail(.invalidArgument, "workflow_id and run_id are both empty")
         }
         workflows.read(stale: stale, for: call) { _ in
-            runs.lookUp(
-                runID.map { .index($0.index) } ?? .workflow(id: workflowID, runID: uuid), in: namespace, for: call
-            ) { run in
+            func answer(_ run: Execution?) {
                 if let run, runID ?? run.id == run.id, uuid.isEmpty || uuid == run.state.runID,
                     workflowID.isEmpty || run.request.workflowID == workflowID
                 {
@@ -46,6 +44,14 @@ package struct WorkflowService: NamespaceService {
                 }
                 let named = uuid.isEmpty ? runID.map { "run '\($0)' of " } ?? "" : "run '\(uuid.prefix(64))' of "
                 call.fail(.notFound, "there is no \(named)workflow '\(workflowID)'")
+            }
+            runs.lookUp(
+                runID.map { .index($0.index) } ?? .workflow(id: workflowID, runID: uuid), in: namespace, for: call
+            ) { run in
+                guard run == nil, includesExported, let space = engine.namespaces[namespace], space.exportsRuns,
+                    let exported = runs.exported
+                else { return answer(run) }
+                exported.find(.init(workflowID: workflowID, runID: uuid), in: space, for: call, answer)
             }
         }
     }
@@ -165,7 +171,7 @@ package struct WorkflowService: NamespaceService {
     // MARK: - Describe
 
     func describe(_ call: any ServiceCall, _ request: DescribeWorkflowRequest) {
-        find(request, stale: request.stale, call) { run in
+        find(request, stale: request.stale, includesExported: true, call) { run in
             // An ended Swift run has its checkpoints only in its history.
             guard run.isSwiftWorkflow, !run.isRunning else { return call.respond(run.ownDescription) }
             runs.withHistory(of: run, for: call) { call.respond(run.ownDescription) }
@@ -198,7 +204,7 @@ extension Execution {
             trace: whole?.trace,
             cancelLogIndex: whole?.cancelIndex ?? 0, cancelReason: whole?.cancelReason ?? "", memo: memo,
             searchAttributes: searchAttributes, furtherArguments: furtherArguments,
-            nextIdempotencyKey: function == nil ? "" : whole?.nextIdempotencyKey ?? "")
+            nextIdempotencyKey: function == nil ? "" : whole?.nextIdempotencyKey ?? "", isExported: isExported)
     }
 
     /// The run of a worker has no checkpoints. Its open activities and children stand in for them, by the ids of their events.

@@ -21,6 +21,7 @@ package final class Runs {
     private let machine: EngineMachine
     package let loader: RunLoader
     let waiters = RunWaiters()
+    package var exported: (any ExportedRuns)?
     /// The size of the histories that this node has read for resets in progress.
     package var resetByteCount = 0
     private var storeReadCount = 0
@@ -134,8 +135,11 @@ package final class Runs {
             }
         } completion: { events in
             run.with(events) {
-                run.history.has(id)
-                    ? body() : call.fail(.notFound, "workflow '\(run.request.workflowID)' has been deleted")
+                if run.history.has(id) { return body() }
+                if run.namespace?.exportsRuns == true {
+                    return call.fail(.unavailable, "the workflow has left the nodes while it was read: try again")
+                }
+                call.fail(.notFound, "workflow '\(run.request.workflowID)' has been deleted")
             }
         }
     }

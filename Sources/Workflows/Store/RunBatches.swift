@@ -72,7 +72,7 @@ struct RunBatches {
 
     mutating func didStore(_ engine: ExecutionMachine) {
         hasMore = outcome.hasMore
-        engine.namespaces.didPurge(leaving: outcome.oldestEnds, at: milliseconds)
+        engine.namespaces.didPurge(leaving: outcome.oldestEnds)
         engine.didFree(outcome.freedByteCounts)
         engine.didStore(deletedCounts: outcome.deletedCounts)
     }

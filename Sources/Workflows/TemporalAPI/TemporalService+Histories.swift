@@ -14,7 +14,7 @@ extension TemporalService {
     func history(_ call: any ServiceCall, _ request: Temporal.GetWorkflowExecutionHistoryRequest) {
         guard call.accept(request.execution) else { return }
         workflows.read(for: call) { _ in
-            find(request.execution, request.nextPageToken, call) { run, first in
+            find(request.execution, request.nextPageToken, skipsExported: request.skipArchival, call) { run, first in
                 if !answer(request, run, first, call) { wait(for: run, first, request, call) }
             }
         }
@@ -22,9 +22,13 @@ extension TemporalService {
 
     /// Gives `body` the run, and the event with which the reader continues.
     func find(
-        _ execution: Temporal.WorkflowExecution?, _ token: [UInt8],
+        _ execution: Temporal.WorkflowExecution?, _ token: [UInt8], skipsExported: Bool = false,
         _ call: any ServiceCall, _ body: @escaping (_ run: Execution, _ first: Int64) -> Void
     ) {
+        let isAnywhere = !skipsExported && workflows.exportsRuns(namespace)
+        if token.isEmpty, isAnywhere {
+            return workflows.findAnywhere(execution, in: namespace, for: call) { body($0, 1) }
+        }
         guard !token.isEmpty else { return runs.find(execution, in: namespace, for: call) { body($0, 1) } }
         guard let position = try? HistoryPosition(decoding: token), position.run > 0,
             (1..<Self.impossibleEventID).contains(position.nextEventID)
@@ -42,7 +46,8 @@ extension TemporalService {
             }
             body(run, position.nextEventID)
         }
-        runs.find(.index(position.run), in: namespace, for: call, resume)
+        guard isAnywhere else { return runs.find(.index(position.run), in: namespace, for: call, resume) }
+        workflows.findAnywhere(asked, as: .index(position.run), in: namespace, for: call, resume)
     }
 
     /// False: there is nothing yet, and the reader waits.
@@ -72,7 +77,7 @@ extension TemporalService {
             }
             if run.isRunning { return nil }
             return .init(
-                history: run.closeEvent(followsRuns: call.supports("follows-next-run-id")),
+                history: run.closeEvent(followsRuns: call.supports("follows-next-run-id")), archived: run.isExported,
                 propagatedNexusSerializationContext: run.request.propagatedNexusSerializationContext)
         }
         // Who waits gets no events that may yet get other ids.
@@ -84,7 +89,7 @@ extension TemporalService {
         // On an open run the reader may continue to wait.
         if next == nil, request.waitNewEvent, run.isRunning { next = run.history.count + 1 }
         return .init(
-            history: page.events, nextPageToken: run.position(next),
+            history: page.events, nextPageToken: run.position(next), archived: run.isExported,
             propagatedNexusSerializationContext: run.request.propagatedNexusSerializationContext)
     }
 

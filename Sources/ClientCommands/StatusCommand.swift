@@ -51,6 +51,7 @@ package struct StatusCommand: ClientCommand {
         let facts = [
             problem.workflowTypes.joined(separator: ", "), option.isEmpty ? "" : "namespace \(problem.namespace)",
             problem.sinceMilliseconds > 0 ? "for \(age(problem.sinceMilliseconds, now))" : "",
+            problem.deadlineMilliseconds > now ? "\(age(now, problem.deadlineMilliseconds)) left" : "",
             problem.attempt > 1 ? "attempt \(problem.attempt)" : "",
             problem.buildID.isEmpty ? "" : "began with worker build \(problem.buildID)",
         ]
@@ -124,6 +125,7 @@ private struct StatusView: Encodable {
         var isOfActivities: Bool
         var isOfOperations: Bool
         var scheduleID: String?
+        var deadlineMilliseconds: Int64?
     }
 
     struct Node: Encodable {
@@ -164,7 +166,8 @@ private struct StatusView: Encodable {
                 taskQueue: $0.taskQueue, similarTaskQueue: $0.similarTaskQueue, activityType: $0.activityType,
                 cause: $0.cause, workflowID: $0.workflowID, workflowTypes: $0.workflowTypes, count: $0.count,
                 sinceMilliseconds: $0.sinceMilliseconds, isOfActivities: $0.isOfActivities,
-                isOfOperations: $0.isOfOperations, scheduleID: $0.scheduleID.isEmpty ? nil : $0.scheduleID)
+                isOfOperations: $0.isOfOperations, scheduleID: $0.scheduleID.isEmpty ? nil : $0.scheduleID,
+                deadlineMilliseconds: $0.deadlineMilliseconds == 0 ? nil : $0.deadlineMilliseconds)
         }
         waiting = Dictionary(overview.waiting.map { ($0.reason.name, $0.count) }) { first, _ in first }
     }

@@ -29,6 +29,7 @@ public final class Node {
         WorkflowResets.self,
         WorkflowUpdates.self,
         Diagnosis.self,
+        ImportCalls.self,
         LegacyState.self,
     ]
 

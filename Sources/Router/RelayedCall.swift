@@ -40,11 +40,20 @@ final class RelayedCall: ServiceCall {
     func fail(_ status: GRPCStatus) { fail(status, details: nil) }
 
     func fail(_ status: GRPCStatus, details: StatusDetails?) {
-        // After `UNAVAILABLE` the asking node looks for the leader again.
-        guard isForwarded, status.code != .unavailable else { return call.fail(status, details: details) }
+        // After `UNAVAILABLE` the asking node looks for the leader again, unless the status has details.
+        guard isForwarded, status.code != .unavailable || details != nil else {
+            return call.fail(status, details: details)
+        }
         call.respond(
             ForwardedAnswer(
                 code: UInt32(status.code.rawValue), message: status.message, details: details?.encoded ?? []))
+    }
+}
+
+extension ServiceCall {
+    /// Fails with `UNAVAILABLE` for a reason that any leader has, so that no node repeats the call for its caller.
+    package func failAsUnavailableEverywhere(_ reason: String) {
+        fail(GRPCStatus(.unavailable, reason), details: isForwarded ? StatusDetails(encoded: []) : nil)
     }
 }
 

@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: "{{ $value }} workflows of {{ $labels.type }} in {{ $labels.namespace }} are near a limit"
           runbook: docs/operating/monitoring.md#raftoralnearlimit
+      - alert: RaftoralMoveUnfinished
+        expr: sum by (job, namespace) (raftoral_problems{reason="Import"} or raftoral_stuck_workflows{reason="Held"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }} has an unfinished import, or held workflows"
+          runbook: docs/operating/monitoring.md#raftoralmoveunfinished
       - alert: RaftoralNearQuota
         expr: max by (job, namespace, resource) (raftoral_namespace_usage / (raftoral_namespace_quota > 0)) >= 0.9
         for: 5m

@@ -223,7 +223,7 @@ type Session = Strings<"id" | "token" | "refreshToken" | "name"> & { expiry?: nu
 interface Problem
   extends Execution,
     Strings<"reason" | "count" | "summary" | "remedy" | "sinceMilliseconds" | "query" | "taskQueue" | "activityType">,
-    Strings<"cause" | "buildId" | "scheduleId"> {
+    Strings<"cause" | "buildId" | "scheduleId" | "deadlineMilliseconds"> {
   workflowTypes?: string[];
   isOfActivities?: boolean;
   isOfOperations?: boolean;

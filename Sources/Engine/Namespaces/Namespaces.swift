@@ -89,6 +89,11 @@ public final class Namespaces {
     /// Those with cold storage, in the order of their numbers.
     package var exporting: [Namespace] { byNumber.values.filter(\.exportsRuns).ordered { $0.number < $1.number } }
 
+    /// Those with an unfinished import, in the order of their numbers.
+    package var importing: [Namespace] {
+        byNumber.values.filter { $0.record.journal?.isUnfinished == true }.ordered { $0.number < $1.number }
+    }
+
     private func insert(_ namespace: Namespace) {
         byName[UTF8Key(namespace.name)] = namespace
         byNumber[namespace.number] = namespace

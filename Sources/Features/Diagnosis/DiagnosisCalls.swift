@@ -45,9 +45,9 @@ struct DiagnosisCalls {
         }
         let stateMilliseconds = max(1, workflows.engine.newestMilliseconds)
         let schedules = workflows.scheduleTroubles
-        let quotas = asked.compactMap(Finding.init(quotaOf:))
+        let ofNamespaces = asked.compactMap(Finding.init(quotaOf:)) + asked.compactMap(Finding.init(importOf:))
         survey(names.keys.ordered(), for: call) { survey throws(StorageError) in
-            var overview = try survey.overview(names, schedules: schedules, quotas: quotas)
+            var overview = try survey.overview(names, schedules: schedules, ofNamespaces: ofNamespaces)
             if !survey.pollers.hasLeader { overview.stateMilliseconds = stateMilliseconds }
             return overview
         } completion: {

@@ -48,6 +48,7 @@ struct Explanation {
             switch reason {
             case .noWorker: group.cause.isEmpty ? [queue] : [queue, cause]
             case .backlog: [queue]
+            case .held: [cause]
             case .limit: [group.kind == .admission ? type : queue, cause]
             case .workflowTaskFails, .messageLimit: [type, cause]
             case .activityFails, .operationFails: [(WaitColumn.activity.rawValue, group.activity), cause]
@@ -119,6 +120,7 @@ struct Explanation {
         case .noHandler: return "No handler takes the operations of \(endpoint), or its handlers do not keep up."
         case .messageLimit:
             return "Only a message can wake \(type), and it has got all \(group.cause) that a run may get."
+        case .held: return ofHold.summary
         case .operation: return "operation \(name)"
         case .queued where group.kind == .queuedOperation: return "a handler of \(endpoint)"
         case .queued: return group.kind == .admission ? name : "a worker of \(queue)"
@@ -162,6 +164,7 @@ struct Explanation {
             return "Start or add workers for its target, which 'raftoral endpoint list' shows, or correct the target."
         case .messageLimit:
             return "Cancel, reset or terminate these workflows. Have their code continue as new before the limit."
+        case .held: return ofHold.remedy
         case .limit where isBehindDeadlock:
             return
                 "The limit has a deadlock, so waiting may not help: raise it, or end the runs that 'raftoral status' names."

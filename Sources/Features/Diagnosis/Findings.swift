@@ -9,6 +9,7 @@ import RaftoralWorkflows
 struct Finding: Sendable {
     /// The gravest first, each with what the verdict says after the number 1 and after other numbers.
     static let kinds: [(reason: WaitReason, one: String, many: String)] = [
+        (.import, "import is unfinished", "imports are unfinished"),
         (.deadlock, "workflow is in a deadlock", "workflows are in a deadlock"),
         (.quota, "namespace has reached a quota", "namespaces have reached a quota"),
         (.scheduleStopped, "schedule starts nothing", "schedules start nothing"),

@@ -15,15 +15,15 @@ extension WaitSurvey {
     private static let namedTypeCountMax = 10
 
     /// - Parameter names: of the namespaces of the survey.
-    func overview(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble] = [], quotas: [Finding] = [])
+    func overview(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble] = [], ofNamespaces: [Finding] = [])
         throws(StorageError)
         -> GetOverviewResponse
     {
-        try report(names, schedules: schedules, quotas: quotas).overview
+        try report(names, schedules: schedules, ofNamespaces: ofNamespaces).overview
     }
 
     /// With the findings that the overview only counts.
-    func report(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble], quotas: [Finding] = [])
+    func report(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble], ofNamespaces: [Finding] = [])
         throws(StorageError)
         -> (overview: GetOverviewResponse, findings: [Finding])
     {
@@ -60,7 +60,7 @@ extension WaitSurvey {
         overview.health = problems.isEmpty ? .well : .warning
         overview.verdict = Self.verdict(overview, problemCount: problems.count)
         try addCallbackProblems(to: &overview, names)
-        let findings = try findings(names, types, schedules) + quotas
+        let findings = try findings(names, types, schedules) + ofNamespaces
         try add(findings, to: &overview)
         return (overview, findings)
     }

@@ -40,11 +40,13 @@ final class ProblemWatch: GroupService {
         let (cancellation, group) = (Cancellation(), workflows.group)
         check = cancellation
         let schedules = workflows.scheduleTroubles
-        let quotas = workflows.engine.namespaces.limited.compactMap(Finding.init(quotaOf:))
+        let ofNamespaces =
+            workflows.engine.namespaces.limited.compactMap(Finding.init(quotaOf:))
+            + workflows.engine.namespaces.importing.compactMap(Finding.init(importOf:))
         Pollers.ask(workflows) { [weak self, index = workflows.engine.changedIndex, id = group.id] pollers in
             group.readStore(after: index, until: cancellation) { database throws(StorageError) in
                 let survey = try WaitSurvey(of: names.keys.ordered(), pollers, group: id, database)
-                let (overview, findings) = try survey.report(names, schedules: schedules, quotas: quotas)
+                let (overview, findings) = try survey.report(names, schedules: schedules, ofNamespaces: ofNamespaces)
                 return (overview, WaitMetrics(survey, overview.types, names, findings))
             } completion: { (result: Result<(GetOverviewResponse, WaitMetrics), StorageError>) in
                 guard let self else { return }
@@ -109,6 +111,7 @@ extension WorkflowProblem {
         case .scheduleStopped: return ("a schedule starts nothing", "a schedule is no problem any more")
         case .callbackLost: return ("callbacks were given up", "callbacks that were given up are no problem any more")
         case .quota: return ("a namespace has reached a quota", "a namespace is below its quota again")
+        case .import: return ("an import is unfinished", "an import has ended")
         case .runsFail: return ("many runs fail", "few runs fail again")
         case .nearLimit: return ("workflows are near a limit", "workflows are no longer near a limit")
         default: break

@@ -156,6 +156,7 @@ extension WaitGroup {
 extension WaitReason {
     static let stuck: [WaitReason] = [
         .noWorker, .workflowTaskFails, .activityFails, .backlog, .limit, .operationFails, .noHandler, .messageLimit,
+        .held,
     ]
     static let all =
         stuck + [.queued, .workflowTask, .activity, .paused, .child, .timer, .delayedStart, .signal]
@@ -178,6 +179,7 @@ extension WaitReason {
             case .timer: .timer
             case .delayedStart: .delayedStart
             case .signal: .signal
+            case .held: .held
             case .messageLimit: .messageLimit
             }
     }

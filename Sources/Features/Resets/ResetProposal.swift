@@ -18,12 +18,6 @@ final class ResetProposal {
         didSet { workflows.runs.resetByteCount += byteCount - oldValue }
     }
 
-    /// A piece leaves room in its command for the request.
-    private var pieceByteCount: Int {
-        let limits = workflows.node.limits.node
-        return max(1, min(limits.resetPieceByteCount, limits.commandByteCountMax / 2))
-    }
-
     /// - Parameter completion: proposes the command. It is not called if the call fails.
     init(
         _ request: Temporal.ResetWorkflowExecutionRequest, in namespace: String, for call: any ServiceCall,
@@ -125,7 +119,7 @@ final class ResetProposal {
     /// - Parameter remembered: the next run of the chain. It may end, or be forgotten, while the pieces are on their way.
     private func propose(upTo remembered: Temporal.WorkflowExecution?) {
         let bytes = ForgottenRuns(runs: reset.forgotten).encoded()
-        guard bytes.count > pieceByteCount else { return completion(reset) }
+        guard bytes.count > workflows.pieceByteCount else { return completion(reset) }
         reset.forgotten = []
         // Joined encodings are read as one message with all runs (protobuf's "Encoding", "Last One Wins").
         proposePieces(bytes[...]) { [self] in remembered == nil ? completion(reset) : collect(remembered) }
@@ -136,11 +130,18 @@ final class ResetProposal {
         guard !call.isCancelled else { return }
         guard !rest.isEmpty else { return completion() }
         let piece = ExecutionCommand.ResetPiece(
-            runID: reset.runID, offset: reset.pieceByteCount, content: Array(rest.prefix(pieceByteCount)))
+            runID: reset.runID, offset: reset.pieceByteCount, content: Array(rest.prefix(workflows.pieceByteCount)))
         reset.pieceByteCount += UInt64(piece.content.count)
         workflows.dispatcher.propose(.resetPiece(piece)) { [self] result in
             guard call.succeeded(result) != nil else { return }
-            proposePieces(rest.dropFirst(pieceByteCount), completion: completion)
+            proposePieces(rest.dropFirst(workflows.pieceByteCount), completion: completion)
         }
+    }
+}
+
+extension Workflows {
+    /// Of a history that exceeds one entry. A piece leaves room in its command for the request.
+    var pieceByteCount: Int {
+        max(1, min(node.limits.node.resetPieceByteCount, node.limits.node.commandByteCountMax / 2))
     }
 }

@@ -21,7 +21,7 @@ const WAITS = {
  */
 const SUBJECTS = {
   "callback fails": "callback", "callback lost": "callback", "schedule stopped": "schedule", "runs fail": "failed run",
-  "near limit": "workflow", terminated: "terminated workflow", quota: "namespace",
+  "near limit": "workflow", terminated: "terminated workflow", quota: "namespace", import: "import",
 };
 
 /** @param {string} verb @param {string | undefined} origin @param {boolean} dismisses */
@@ -46,7 +46,7 @@ const webhookButton = (verb, origin, dismisses) => actionButton(`${verb}…`, ()
  * @param {Problem} problem
  */
 export function remedies({ reason, query = "", activityType, taskQueue, cause, isOfActivities, scheduleId }) {
-  if (taskQueue === FUNCTION_QUEUE || isDown() || reason === "WAIT_REASON_MESSAGE_LIMIT") return null;
+  if (taskQueue === FUNCTION_QUEUE || isDown() || /MESSAGE_LIMIT|HELD/.test(reason ?? "")) return null;
   if (scheduleId) return h("a.button", { href: href("schedules", { id: scheduleId }) }, "See schedule");
   if (reason === "WAIT_REASON_CALLBACK_LOST") return [webhookButton("Send again", cause, false), webhookButton("Dismiss", cause, true)];
   if (reason === "WAIT_REASON_ACTIVITY_FAILS") {
@@ -70,13 +70,14 @@ function problemRow(problem) {
   return h("li.problem", { key: `${problem.reason} ${problem.cause} ${runs}` },
     h("a.count", { href: schedule || runs, class: int(total) > 9999 && "large", "aria-label": plural(total, subject) }, count(total)),
     h("div",
-      explanation(summary, schedule || (isSingle ? oldest : runs)),
+      explanation(summary, schedule || (isSingle && problem.workflowId ? oldest : runs)),
       h("p", problem.remedy),
       h("p.meta", dotted(
         problem.workflowId && [!isSingle && "oldest: ", id(problem.workflowId, oldest)],
         problem.workflowTypes && name(problem.workflowTypes.join(", ")),
         attempt > 1 && `attempt ${count(attempt)}`,
         problem.buildId && ["build ", id(problem.buildId.slice(0, 12))],
+        problem.deadlineMilliseconds && ["deadline ", when(problem.deadlineMilliseconds)],
         problem.sinceMilliseconds && ["for ", when(problem.sinceMilliseconds, true)]))),
     h("div.buttons", remedies(problem)));
 }

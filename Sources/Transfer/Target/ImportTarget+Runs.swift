@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralProtobuf
 
@@ -14,7 +15,7 @@ extension ImportTarget {
         try await send(runs) { CheckRunsRequest(namespace: namespace, importID: record.id, runs: $0, uploadID: $1) }
     }
 
-    /// The runs take effect in their order. Those of concurrent calls have no order.
+    /// The runs of one workflow id take effect in their order. Those of concurrent calls have no order.
     package func importRuns(_ runs: [TransferredRun]) async throws -> [ImportResult] {
         try await send(runs) { ImportRunsRequest(namespace: namespace, epoch: epoch, runs: $0, uploadID: $1) }
     }
@@ -100,11 +101,5 @@ extension ImportTarget {
             results += answer
         }
         return results
-    }
-}
-
-extension TransferredRun {
-    fileprivate var byteCount: Int {
-        workflowID.utf8.count + runID.utf8.count + history.count + description.count + bufferedEvents.count
     }
 }

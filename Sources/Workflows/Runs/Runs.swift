@@ -36,13 +36,20 @@ package final class Runs {
 
     // MARK: - Finding
 
-    /// Gives `body` the run; nil when there is none. The call fails when the store cannot be read.
+    /// Gives `body` the run; nil when there is none. The call fails when the store cannot be read, or an import may yet bring the run.
     package func lookUp(
         _ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution?) -> Void
     ) {
-        lookUp(name, in: namespace, while: { !call.isCancelled }) { result in
+        lookUp(name, in: namespace, while: { !call.isCancelled }) { [self] result in
             switch result {
-            case .success(let run): body(run)
+            case .success(let run):
+                // The source of an import may have a newer run than the newest one here.
+                if case .workflow(let id, let runID) = name, run.map({ runID.isEmpty && !$0.isRunning }) ?? true,
+                    let scope = run?.namespace ?? engine.namespaces[namespace], scope.isClosed
+                {
+                    return call.failAsUnavailableEverywhere(scope.closedRefusal(of: id))
+                }
+                body(run)
             case .failure(let status): call.fail(status)
             }
         }
@@ -79,11 +86,8 @@ package final class Runs {
     package func find(
         _ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution) -> Void
     ) {
-        lookUp(name, in: namespace, for: call) { [self] run in
+        lookUp(name, in: namespace, for: call) { run in
             if let run { return body(run) }
-            if case .workflow(let id, _) = name, let scope = engine.namespaces[namespace], scope.isClosed {
-                return call.fail(.unavailable, scope.closedRefusal(of: id))
-            }
             let id = if case .workflow(let id, _) = name { id } else { "" }
             call.fail(.notFound, "workflow not found for ID: \(id)")
         }

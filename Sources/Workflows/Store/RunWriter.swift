@@ -170,6 +170,7 @@ package struct RunWriter {
 
     private func taskRows(of run: Execution) -> [TaskRow] {
         var rows = run.taskRows
+        TransferRows.add(of: run, to: &rows)
         for index in indexes { index.addTaskRows(of: run, to: &rows) }
         return rows
     }

@@ -104,7 +104,7 @@ final class PendingQueries {
         guard let query = queries[number], !query.isOut else { return }
         let run = run(of: query)
         if run.isHeld {
-            remove(number)?.call.fail(.unavailable, run.hold.refusal)
+            remove(number)?.call.failAsUnavailableEverywhere(run.hold.refusal)
         } else if run.isPaused {
             remove(number)?.call.respond(run.queryRejection(.paused))
         } else if let reason = obstacle(to: query, run) {

@@ -8,7 +8,7 @@ import RaftoralTemporalMessages
 /// The request by which a worker reports about a task. Its token names the namespace, so the request need not.
 package protocol TaskReport: MethodRequest {
     var namespace: String { get set }
-    var taskToken: [UInt8] { get }
+    var taskToken: [UInt8] { get set }
 }
 
 extension Temporal.RespondWorkflowTaskCompletedRequest: TaskReport {}
@@ -25,14 +25,16 @@ extension Temporal.RespondNexusTaskFailedRequest: TaskReport {}
 extension TemporalService {
     /// Nil: the call fails.
     func token(_ bytes: [UInt8], _ call: any ServiceCall) -> TaskToken? {
-        // The token of a query has no run, and a node's id in the place of the event.
-        if !bytes.isEmpty, let token = try? TaskToken(decoding: bytes),
-            token.run == 0 || (0..<Self.impossibleEventID).contains(token.scheduledEventID)
-        {
-            return token
-        }
+        if let token = ownToken(bytes) { return token }
         if EvictionToken(bytes) == nil { refuse(token: bytes, call) } else { endEviction(token: bytes, call) }
         return nil
+    }
+
+    /// Returns nil unless the bytes have the format of Raftoral's tokens.
+    func ownToken(_ bytes: [UInt8]) -> TaskToken? {
+        guard !bytes.isEmpty, let token = try? TaskToken(decoding: bytes) else { return nil }
+        // The token of a query has no run, and a node's id in the place of the event.
+        return token.run == 0 || (0..<Self.impossibleEventID).contains(token.scheduledEventID) ? token : nil
     }
 
     /// The refusal also makes a worker evict the run that has completed the task. The leader hears of the answer like that of a query.
@@ -45,24 +47,17 @@ extension TemporalService {
         workflows.router?.call(answer, timeout: .milliseconds(StaleCaches.answerMillisecondsMax)) { _ in }
     }
 
-    /// During a move from Temporal's server, programs ask the other server after `NOT_FOUND`. For a run that is here, that status
-    /// would make them drop their result.
-    package func refuse(token: [UInt8], _ call: any ServiceCall) {
-        let reason = "the task token is not one that this cluster gave"
-        guard let execution = Temporal.WorkflowExecution(tokenOfTemporal: token) else {
-            return call.fail(.invalidArgument, reason)
-        }
-        workflows.read(for: call) { _ in
-            runs.lookUp(.workflow(id: execution.workflowID, runID: execution.runID), in: namespace, for: call) { run in
-                guard run == nil else { return call.fail(.invalidArgument, "\(reason): name the activity by its id") }
-                call.fail(.notFound, "the task token is from Temporal's server, and its run is not here: report there")
-            }
-        }
-    }
-
     /// Gives `body` the namespace of a workflow task, an activity or a query; nil when the token tells none.
     func findNamespace(ofTask bytes: [UInt8], _ call: any ServiceCall, _ body: @escaping (String?) -> Void) {
-        guard let token = try? TaskToken(decoding: bytes) else { return body(nil) }
+        guard let token = try? TaskToken(decoding: bytes) else {
+            guard let foreign = TemporalToken(bytes) else { return body(nil) }
+            return workflows.read(for: call) { _ in
+                runs.lookUp(.workflow(id: foreign.workflowID, runID: foreign.runID), in: defaultNamespace, for: call) {
+                    _ in
+                    body(engine.cache[RunName.runID(UTF8Key(foreign.runID))]?.namespaceName)
+                }
+            }
+        }
         guard token.run > 0 else { return findNamespace(number: .init(exactly: token.workflowHash), call, body) }
         if let run = engine.cache[token.run] { return body(run.namespaceName) }
         workflows.read(for: call) { _ in
@@ -78,18 +73,5 @@ extension TemporalService {
         guard let number else { return body(nil) }
         if let known = engine.namespaces[number: number] { return body(known.name) }
         workflows.read(for: call) { body($0.namespaces[number: number]?.name) }
-    }
-}
-
-extension Temporal.WorkflowExecution {
-    /// The tokens of Temporal's server have the id of a namespace, a workflow id and a run id as their first fields.
-    fileprivate init?(tokenOfTemporal token: [UInt8]) {
-        let texts: [String] = token.withUnsafeBytes { bytes in
-            (1...3).map { bytes.protobufField($0).map { String(decoding: $0, as: UTF8.self) } ?? "" }
-        }
-        guard (16...36).contains(texts[0].utf8.count), texts.allSatisfy({ Validation.name($0, "Id") == nil }) else {
-            return nil
-        }
-        self.init(workflowID: texts[1], runID: texts[2])
     }
 }

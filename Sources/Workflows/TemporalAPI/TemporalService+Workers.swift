@@ -112,7 +112,7 @@ extension TemporalService {
     // MARK: - Activities
 
     func heartbeat(_ call: any ServiceCall, _ request: Temporal.RecordActivityTaskHeartbeatRequest) {
-        guard let token = token(request.taskToken, call) else { return }
+        guard let token = ownToken(request.taskToken) else { return translate(request, call, for: heartbeat) }
         record(.init(target: .init(token: token), details: request.details, identity: request.identity), for: call) {
             Temporal.RecordActivityTaskHeartbeatResponse(cancelRequested: $0, activityPaused: $1, activityReset: $2)
         }
@@ -125,7 +125,7 @@ extension TemporalService {
     }
 
     func complete(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCompletedRequest) {
-        guard let token = token(request.taskToken, call) else { return }
+        guard let token = ownToken(request.taskToken) else { return translate(request, call, for: complete) }
         end(.init(token: token), as: .completed, request.result, by: request.identity, call)
     }
 
@@ -134,7 +134,7 @@ extension TemporalService {
     }
 
     func fail(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskFailedRequest) {
-        guard let token = token(request.taskToken, call) else { return }
+        guard let token = ownToken(request.taskToken) else { return translate(request, call, for: fail) }
         end(.init(token: token), as: .failed, request.failure, request.lastHeartbeatDetails, by: request.identity, call)
         {
             Temporal.RespondActivityTaskFailedResponse(failures: [$0])
@@ -148,7 +148,7 @@ extension TemporalService {
     }
 
     func confirmCancel(_ call: any ServiceCall, _ request: Temporal.RespondActivityTaskCanceledRequest) {
-        guard let token = token(request.taskToken, call) else { return }
+        guard let token = ownToken(request.taskToken) else { return translate(request, call, for: confirmCancel) }
         end(.init(token: token), as: .canceled, request.details, by: request.identity, call)
     }
 
@@ -160,9 +160,13 @@ extension TemporalService {
         _ heartbeat: ExecutionCommand.Heartbeat, for call: any ServiceCall,
         response: @escaping (_ isCancelRequested: Bool, _ isPaused: Bool, _ isReset: Bool) -> any WireMessage
     ) {
-        execute(.heartbeat(heartbeat), for: call) { result in
-            guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else { return nil }
-            return response(isCancelRequested, isPaused, isReset)
+        dispatcher.propose(.heartbeat(heartbeat), in: namespace, by: call.principal) {
+            [token = heartbeat.target.token] in
+            guard let result = succeeded($0, of: token, call) else { return }
+            guard case .heartbeat(let isCancelRequested, let isPaused, let isReset) = result else {
+                return call.fail(.internalError, "unexpected \(result)")
+            }
+            call.respond(response(isCancelRequested, isPaused, isReset).encoded())
         }
     }
 
@@ -173,9 +177,13 @@ extension TemporalService {
     ) {
         let end = ExecutionCommand.endActivity(
             target: target, identity: identity, outcome: outcome, content: content, heartbeatDetails: heartbeatDetails)
-        guard let response, content.count > runLimits.payloadByteCount else { return execute(end, for: call) }
+        guard let response, content.count > runLimits.payloadByteCount else {
+            return dispatcher.propose(end, in: namespace, by: call.principal) { [token = target.token] result in
+                if succeeded(result, of: token, call) != nil { call.respond([]) }
+            }
+        }
         dispatcher.propose(end, in: namespace) { result in
-            guard call.succeeded(result) != nil else { return }
+            guard succeeded(result, of: target.token, call) != nil else { return }
             // The run may have begun with a higher limit.
             let run =
                 target.token.flatMap { engine.run($0.run) }

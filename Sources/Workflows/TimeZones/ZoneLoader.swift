@@ -48,6 +48,12 @@ package final class ZoneLoader: GroupService {
         }
     }
 
+    /// Says whether `load` would find a zone. It may block, and any thread may call it.
+    package var canLoad: @Sendable (String) -> Bool {
+        let (zones, files) = (machine.engine.zones, files)
+        return { zones.rules(of: $0) != nil || TimeZoneRules.isName($0) && Self.read($0, release: "", files) != nil }
+    }
+
     package func reconcile(now: Nanoseconds) {
         guard group.isLeader, !machine.engine.zones.isEmpty else { return }
         if let checked, checked.term == group.term, now < checked.at + Self.checkInterval { return }

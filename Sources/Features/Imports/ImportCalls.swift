@@ -1,0 +1,134 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralRouter
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// The calls of `ImportService` about the journal and its held runs. `RunIntake` serves those that bring runs.
+package struct ImportCalls: NamespaceService, FeatureCalls {
+    /// Runs in one request of an import.
+    static let requestRunCountMax = 1_000
+    /// The text that says why a run was refused, or stays held.
+    static let problemByteCountMax = 2 << 10
+    private static let pageRunCount = 500
+
+    package let workflows: Workflows
+    package let namespace: String
+
+    package init(workflows: Workflows, namespace: String) { (self.workflows, self.namespace) = (workflows, namespace) }
+
+    package static func start(in workflows: Workflows, _ router: Router) {
+        let calls = Self(workflows: workflows, namespace: defaultNamespace)
+        calls.serve(Self.begin, on: router)
+        calls.serve(Self.get, on: router)
+        calls.serve(Self.update, on: router)
+        calls.serve(Self.list, on: router)
+        let intake = RunIntake(workflows, router.admission)
+        intake.register(on: router)
+        workflows.add(intake)
+        workflows.add(ImportFinisher(workflows))
+        router.serve { (call, request: MarkRunsRequest) in
+            intake.change(request.runs, to: .held, in: request.namespaceName, for: call) {
+                .markRun(
+                    epoch: request.epoch, execution: $0.execution,
+                    stage: RunStage(rawValue: $0.stage.rawValue), problem: $0.problem.shortened(to: problemByteCountMax)
+                )
+            }
+        }
+        router.serve { (call, request: ResolveHeldRunsRequest) in
+            intake.change(request.runs, to: .resolved, in: request.namespaceName, for: call) {
+                request.deletes ? .discardRun(execution: $0.execution) : .releaseRun(execution: $0.execution)
+            }
+        }
+    }
+
+    private func begin(_ call: any ServiceCall, _ request: BeginImportRequest) {
+        guard call.accept(unless: request.source.isEmpty ? "source is empty: say where the runs come from" : nil) else {
+            return
+        }
+        let command = ExecutionCommand.beginImport(
+            id: node.makeRunID(), source: request.source, query: request.query,
+            closesNamespace: request.closesNamespace, sourceRetentionMilliseconds: request.sourceRetentionMilliseconds)
+        changeJournal(by: command, for: call)
+    }
+
+    private func get(_ call: any ServiceCall, _: GetImportRequest) {
+        workflows.read(namespace, for: call) {
+            call.respond(ImportRecord($0.record.journal ?? ImportJournal(), in: namespace))
+        }
+    }
+
+    private func update(_ call: any ServiceCall, _ request: UpdateImportRequest) {
+        guard request.phase != .released, request.phase != .undone else {
+            return call.fail(.invalidArgument, "only the leader sets the phase '\(request.phase)': wait for it")
+        }
+        let command = ExecutionCommand.updateImport(
+            epoch: request.epoch, phase: JournalPhase(rawValue: request.phase.rawValue),
+            notes: request.notes.map { JournalNote(key: $0.key, value: $0.value) })
+        changeJournal(by: command, for: call)
+    }
+
+    private func changeJournal(by command: ExecutionCommand, for call: any ServiceCall) {
+        execute(command, for: call) { result in
+            guard case .journal(let journal) = result else { return nil }
+            node.reconcileSoon()
+            return ImportRecord(journal, in: namespace)
+        }
+    }
+
+    private func list(_ call: any ServiceCall, _ request: ListHeldRunsRequest) {
+        let token = String(decoding: request.pageToken, as: UTF8.self)
+        guard let last = token.isEmpty ? 0 : Int64(token), last >= 0 else {
+            return call.fail(.invalidArgument, "page_token is not one that ListHeldRuns gave: begin without it")
+        }
+        let stages = request.stage == .unspecified ? [] : [RunStage(rawValue: request.stage.rawValue)]
+        workflows.read(namespace, for: call) { namespace in
+            let (number, group) = (namespace.number, workflows.group.id)
+            runs.scan(for: call, of: number) { database throws(StorageError) -> ListHeldRunsResponse in
+                let rows = try TransferRows.held(
+                    in: number, stages: stages, workflowID: request.workflowID, after: LogIndex(UInt64(last)),
+                    count: Self.pageRunCount, database)
+                var page = ListHeldRunsResponse()
+                for row in rows {
+                    guard case .success(let run)? = try RunReader(database, group: group).runWithoutEvents(row.run)
+                    else { throw .damaged(file: database.path, offset: 0, reason: "run \(row.run) cannot be read") }
+                    page.runs.append(HeldRun(run))
+                }
+                if rows.count == Self.pageRunCount, let row = rows.last {
+                    page.nextPageToken = Array("\(row.run.rawValue)".utf8)
+                }
+                return page
+            } completion: {
+                call.respond($0)
+            }
+        }
+    }
+}
+
+extension HeldRun {
+    fileprivate init(_ run: Execution) {
+        let (hold, parent) = (run.state.hold, run.state.parent?.execution)
+        self.init(
+            workflowID: run.request.workflowID, runID: run.state.runID,
+            stage: HoldStage(rawValue: hold?.stage.rawValue ?? 0), problem: hold?.problem ?? "",
+            parentWorkflowID: parent?.workflowID ?? "", parentRunID: parent?.runID ?? "", eventCount: run.history.count)
+    }
+
+    fileprivate var execution: Temporal.WorkflowExecution { .init(workflowID: workflowID, runID: runID) }
+}
+
+extension ImportRecord {
+    fileprivate init(_ journal: ImportJournal, in namespace: String) {
+        self.init(
+            id: journal.id, namespace: namespace, source: journal.source, query: journal.query,
+            phase: ImportPhase(rawValue: journal.phase.rawValue), epoch: journal.epoch,
+            closesNamespace: journal.closesNamespace, beganMilliseconds: journal.beganMilliseconds,
+            sourceRetentionMilliseconds: journal.sourceRetentionMilliseconds,
+            deadlineMilliseconds: journal.deadlineMilliseconds, endedCount: journal.endedCount,
+            heldCount: journal.heldCount, releasedCount: journal.releasedCount,
+            notes: journal.notes.map { ImportNote(key: $0.key, value: $0.value) })
+    }
+}

@@ -1,0 +1,70 @@
+import RaftoralBase
+import RaftoralCluster
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralStorage
+import RaftoralTelemetry
+import RaftoralWorkflows
+
+/// On the leader: releases or deletes the held runs of an import, once its journal has the decision. It needs no command to run, and a
+/// new leader continues with the runs that are still held.
+final class ImportFinisher: GroupService {
+    /// Held runs of one import that the leader releases or deletes at the same time.
+    private static let finishedRunCountMax = 256
+
+    private unowned let workflows: Workflows
+    private let group: any Group
+    private var busy: Set<Namespace.Number> = []
+
+    init(_ workflows: Workflows) { (self.workflows, group) = (workflows, workflows.group) }
+
+    func reconcile(now: Nanoseconds) {
+        guard group.isLeader else { return }
+        for namespace in workflows.engine.namespaces.importing {
+            guard let journal = namespace.record.journal, journal.phase == .releasing || journal.phase == .discarding,
+                busy.insert(namespace.number).inserted
+            else { continue }
+            finish(journal, in: namespace, after: 0, storedIndex: workflows.engine.changedIndex)
+        }
+    }
+
+    /// Goes through the held runs once. Only a pass that finds none ends the phase.
+    private func finish(_ journal: ImportJournal, in namespace: Namespace, after last: LogIndex, storedIndex: LogIndex)
+    {
+        let (number, id, releases) = (namespace.number, journal.id, journal.phase == .releasing)
+        // A run in the stage `failed` may be the only copy.
+        let stages: [RunStage] = releases ? [.fenced] : [.saved, .fenced, .copied, .undone]
+        group.readStore(after: storedIndex, until: Cancellation(tenant: number)) { database throws(StorageError) in
+            try TransferRows.held(
+                in: number, stages: stages, holder: id, after: last, count: Self.finishedRunCountMax, database)
+        } completion: { [self] result in
+            guard let rows = try? result.get(), group.isLeader, !namespace.isDeleted, !rows.isEmpty || last == 0 else {
+                busy.remove(number)
+                return
+            }
+            guard let next = rows.last?.run else {
+                let end = ExecutionCommand.updateImport(epoch: journal.epoch, phase: releases ? .released : .undone)
+                return group.propose(end, in: namespace.name) { [self] _ in busy.remove(number) }
+            }
+            var leftCount = rows.count
+            for row in rows {
+                let command: ExecutionCommand =
+                    releases
+                    ? .releaseRun(execution: row.execution, importID: id)
+                    : .discardRun(execution: row.execution, importID: id)
+                group.propose(command, in: namespace.name) { [self] _ in
+                    leftCount -= 1
+                    if leftCount == 0 { finish(journal, in: namespace, after: next, storedIndex: storedIndex) }
+                }
+            }
+        }
+    }
+
+    func collect(into exposition: inout Exposition) {
+        let deadlines = workflows.engine.namespaces.importing.compactMap { $0.record.journal?.openDeadlineMilliseconds }
+        exposition.gauge(
+            "raftoral_import_deadline_seconds",
+            "The earliest Unix time by which an import must be finished; 0 is none.",
+            Int((deadlines.min() ?? 0) / 1_000))
+    }
+}

@@ -15,7 +15,9 @@ from temporalio.api.history.v1 import History
 from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
 
 DAY = 86_400_000
-ENDED, HELD, PRESENT, REFUSED, RESOLVED = (pb.ImportOutcome.Value(f"IMPORT_OUTCOME_{name}") for name in "ENDED HELD PRESENT REFUSED RESOLVED".split())
+ENDED, HELD, PRESENT, REFUSED, RESOLVED = (
+    pb.ImportOutcome.Value(f"IMPORT_OUTCOME_{name}") for name in "ENDED HELD PRESENT REFUSED RESOLVED".split()
+)
 END = ("workflow_execution_terminated", {"reason": "over"})
 BEGAN = int(time.time())
 
@@ -24,14 +26,25 @@ def made_run(name, *later, stage="FENCED", **start):
     """A run whose first task waits in the queue `order`, with further events."""
     run_id, queue = str(uuid.uuid4()), {"task_queue": {"name": "order"}, "attempt": 1}
     start |= {"workflow_type": {"name": "Order"}, "workflow_task_timeout": LONG, "first_execution_run_id": run_id}
-    kinds = [("workflow_execution_started", queue | start), ("workflow_task_scheduled", queue | {"start_to_close_timeout": LONG}), *later]
+    kinds = [
+        ("workflow_execution_started", queue | start),
+        ("workflow_task_scheduled", queue | {"start_to_close_timeout": LONG}),
+        *later,
+    ]
     events = [
-        {"event_id": number, "event_time": {"seconds": BEGAN}, "event_type": f"EVENT_TYPE_{kind.upper()}", f"{kind}_event_attributes": rest}
+        {
+            "event_id": number,
+            "event_time": {"seconds": BEGAN},
+            "event_type": f"EVENT_TYPE_{kind.upper()}",
+            f"{kind}_event_attributes": rest,
+        }
         for number, (kind, rest) in enumerate(kinds, 1)
     ]
     ids = {"workflow_id": name, "run_id": run_id}
     described = DescribeWorkflowExecutionResponse(workflow_execution_info={"execution": ids}).SerializeToString()
-    return pb.TransferredRun(**ids, history=History(events=events).SerializeToString(), description=described, stage=f"HOLD_STAGE_{stage}")
+    return pb.TransferredRun(
+        **ids, history=History(events=events).SerializeToString(), description=described, stage=f"HOLD_STAGE_{stage}"
+    )
 
 
 class Importer:
@@ -39,9 +52,11 @@ class Importer:
 
     def __init__(self, node, closes=True):
         self.node, self.namespace, self.epoch = node, f"shop-{uuid.uuid4().hex[:8]}", 0
-        wait_for("protocol level 8", lambda: self.call("CheckRuns") is not None)
+        wait_for("protocol level 8", lambda: self.code("GetImport") == StatusCode.NOT_FOUND)
         self.player().call("RegisterNamespace", workflow_execution_retention_period={"seconds": 86400})
-        self.epoch = self.call("BeginImport", source="127.0.0.1:1", closes_namespace=closes, source_retention_milliseconds=3 * DAY).epoch
+        self.epoch = self.call(
+            "BeginImport", source="127.0.0.1:1", closes_namespace=closes, source_retention_milliseconds=3 * DAY
+        ).epoch
 
     def player(self, name="order"):
         return Player(self.node.channel, name, self.namespace)
@@ -140,7 +155,11 @@ def test_reads_are_unavailable_while_the_source_may_know_better(importer):
     ended = made_run("ended", END)
     importer.call("ImportRuns", runs=[ended, made_run("order")])
     query = {"query": {"query_type": "state"}}
-    reads = [("DescribeWorkflowExecution", {}), ("GetWorkflowExecutionHistory", {"history_event_filter_type": 2}), ("QueryWorkflow", query)]
+    reads = [
+        ("DescribeWorkflowExecution", {}),
+        ("GetWorkflowExecutionHistory", {"history_event_filter_type": 2}),
+        ("QueryWorkflow", query),
+    ]
 
     def codes(name, calls):
         return {importer.player().attempt(method, execution={"workflow_id": name}, **fields).code for method, fields in calls}
@@ -153,10 +172,13 @@ def test_reads_are_unavailable_while_the_source_may_know_better(importer):
 
 
 @pytest.mark.parametrize(
-    ("phases", "left"), [(("RELEASING", "RELEASED"), ["SAVED", "COPIED", "failed"]), (("UNDOING", "DISCARDING", "UNDONE"), ["failed"])]
+    ("phases", "left"),
+    [(("RELEASING", "RELEASED"), ["SAVED", "COPIED", "failed"]), (("UNDOING", "DISCARDING", "UNDONE"), ["failed"])],
 )
 def test_the_leader_leaves_doubtful_runs_to_an_operator(importer, phases, left):
-    importer.call("ImportRuns", runs=[made_run(stage, stage=stage) for stage in ("SAVED", "FENCED", "COPIED")] + [made_run("failed")])
+    importer.call(
+        "ImportRuns", runs=[made_run(stage, stage=stage) for stage in ("SAVED", "FENCED", "COPIED")] + [made_run("failed")]
+    )
     (failed,) = importer.held(workflow_id="failed")
     failed.stage, failed.problem = pb.HOLD_STAGE_FAILED, "it has reappeared"
     assert importer.outcomes("MarkRuns", failed) == [HELD] and importer.held(stage=failed.stage) == [failed]
@@ -165,7 +187,9 @@ def test_the_leader_leaves_doubtful_runs_to_an_operator(importer, phases, left):
     assert sorted(run.workflow_id for run in importer.held()) == sorted(left)
     assert importer.outcomes("ResolveHeldRuns", failed) == [RESOLVED]
     importer.player("failed").signal()
-    assert importer.outcomes("ResolveHeldRuns", failed, *importer.held(), deletes=True) == [REFUSED] + [RESOLVED] * (len(left) - 1)
+    assert importer.outcomes("ResolveHeldRuns", failed, *importer.held(), deletes=True) == [REFUSED] + [RESOLVED] * (
+        len(left) - 1
+    )
     assert not importer.held()
 
 
@@ -184,7 +208,7 @@ def test_a_new_leader_finishes_the_release_without_the_command(processes):
 
 def test_status_and_metrics_show_an_unfinished_import_with_its_deadline(processes):
     port = free_port()
-    importer = Importer(processes.node("--bootstrap", "--admin-listen", f"127.0.0.1:{port}").wait_until_running())
+    importer = Importer(processes.node("--bootstrap", "--admin-address", f"127.0.0.1:{port}").wait_until_running())
     importer.call("ImportRuns", runs=[made_run("order", stage="SAVED"), made_run("other")])
     deadline = importer.call("GetImport").deadline_milliseconds
 
@@ -201,7 +225,12 @@ def test_status_and_metrics_show_an_unfinished_import_with_its_deadline(processe
     assert time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(deadline // 1000)) in text
     problems = json.loads(status("--output", "json")[1])["problems"]
     found = {
-        (one["reason"], one["cause"], one.get("deadlineMilliseconds"), importer.player().call("CountWorkflowExecutions", query=one["query"]).count)
+        (
+            one["reason"],
+            one["cause"],
+            one.get("deadlineMilliseconds"),
+            importer.player().call("CountWorkflowExecutions", query=one["query"]).count,
+        )
         for one in problems
     }
     assert found == {("Held", "saved", None, 1), ("Held", "fenced", None, 1), ("Import", "", deadline, 2)}

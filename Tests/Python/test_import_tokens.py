@@ -19,7 +19,9 @@ def second_attempt(player):
 
 def bring(player, importer):
     described, history = player.describe(), player.history().history
-    run = pb.TransferredRun(workflow_id=player.name, run_id=described.workflow_execution_info.execution.run_id, stage=pb.HOLD_STAGE_FENCED)
+    run = pb.TransferredRun(
+        workflow_id=player.name, run_id=described.workflow_execution_info.execution.run_id, stage=pb.HOLD_STAGE_FENCED
+    )
     run.history, run.description = history.SerializeToString(), described.SerializeToString()
     assert importer.outcomes("ImportRuns", run) == [HELD]
 

@@ -38,11 +38,15 @@ package enum TransferRows {
         after run: LogIndex, count: Int, _ database: StateDatabase
     ) throws(StorageError) -> [(run: LogIndex, execution: Temporal.WorkflowExecution)] {
         let mask = stages.reduce(Int64(stages.isEmpty ? -1 : 0)) { $0 | Int64(1) << $1.rawValue }
+        let tables =
+            workflowID.isEmpty
+            ? "run_tasks t CROSS JOIN run_states s ON ?5 = ''"
+            : "run_states s INDEXED BY states_by_workflow CROSS JOIN run_tasks t ON s.namespace = ?1 AND s.workflow_id = ?5"
+                + " AND s.closed_ms = \(RunTables.openMilliseconds)"
         return try database.all(
             """
-            SELECT t.run, s.workflow_id, s.run_id FROM run_tasks t CROSS JOIN run_states s ON s.run = t.run
-            WHERE t.namespace = ? AND \(ofHold) AND t.run > ? AND (? >> t.event) & 1 AND ? IN ('', t.poll)
-            AND ? IN ('', s.workflow_id) ORDER BY t.run LIMIT ?
+            SELECT t.run, s.workflow_id, s.run_id FROM \(tables) WHERE s.run = t.run AND t.namespace = ?1 AND \(ofHold)
+            AND t.run > ?2 AND (?3 >> t.event) & 1 AND ?4 IN ('', t.poll) ORDER BY t.run LIMIT ?6
             """, [.int(namespace), .index(run), .integer(mask), .text(holder), .text(workflowID), .int(count)]
         ) { (LogIndex($0.number(0)), Temporal.WorkflowExecution(workflowID: $0.text(1), runID: $0.text(2))) }
     }

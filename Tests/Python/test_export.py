@@ -176,18 +176,18 @@ def test_a_family_moves_after_its_attempt_has_ended_although_the_command_is_kill
     assert [line["workflowId"] for line in old.lines()] == ["other"]
 
 
-def test_a_forced_move_releases_no_stale_copy_and_can_be_undone(old, new):
+def test_a_forced_move_releases_nothing_if_a_run_is_refused_and_can_be_undone(old, new):
     old["order"].run(old["order"].schedule())
-    old.run("export", "--out", "trial.jsonl")
-    new.take("trial.jsonl")
+    old["taken"].start()
+    new.create()["taken"].start()
     attempt = old["order"].activity_task()
     add_schedule(old, "Nightly")
     old.run("export", "--move", "--force", "--out", "move.jsonl")
     report = new.take("move.jsonl", code=1)
-    assert report["outcome"] == "stopped" and "another copy" in report["problems"][0]["message"]
+    assert report["outcome"] == "stopped" and report["problems"][0]["workflow_id"] == "taken" and new.holds("order")
     assert new.take("move.jsonl", "--undo", "--yes")["outcome"] == "undone"
     assert "nothing was changed" in old.run("export", "--undo", code=1)[1] and old.holds("order")
-    assert old.json("export", "--undo", "--yes")["running"] == 1
+    assert old.json("export", "--undo", "--yes")["running"] == 2
     old["order"].call("RespondActivityTaskCompleted", task_token=attempt.task_token)
     assert not old.pauses("Nightly")
 

@@ -7,7 +7,9 @@ import RaftoralClientCommands
 /// Settings become flags before the parser runs, so every flag has a setting, and the same checks apply to both.
 struct Invocation {
     /// Meant for one command. Left in a file or a shell, they would delete data or drop later requests.
-    private static let oneTimeFlags: Set = ["force", "yes", "request-id", "retention", "export", "old-cluster-is-down"]
+    private static let oneTimeFlags: Set = [
+        "force", "yes", "move", "finish", "request-id", "retention", "export", "old-cluster-is-down",
+    ]
     /// They may be repeated, and a comma can be part of one value.
     private static let freeTextFlags: Set = ["cron", "data", "id", "weight"]
     /// Of each pair a command takes one. The one that is given as a flag overrides a setting of the other.

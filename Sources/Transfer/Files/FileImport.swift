@@ -112,7 +112,7 @@ package final class FileImport {
                 if reads {
                     next = try await context.environment.work.run { try supply.next() }
                 } else {
-                    for (run, result) in zip(batch.runs, try await send(batch.runs)) { try await count(run, result) }
+                    for (run, result) in zip(batch.runs, try await send(batch.runs)) { count(run, result) }
                 }
             }
             for run in batch.omitted { report.add(.refused, workflowID: run.workflowID, runID: run.runID, run.problem) }
@@ -123,7 +123,7 @@ package final class FileImport {
         }
     }
 
-    private func count(_ run: TransferredRun, _ result: ImportResult) async throws {
+    private func count(_ run: TransferredRun, _ result: ImportResult) {
         switch result.outcome {
         case .ended: report.ended += 1
         case .held: if run.stage == .fenced { report.running += 1 } else { report.held += 1 }
@@ -131,12 +131,9 @@ package final class FileImport {
         case .present:
             presentCount += 1
             guard run.stage == .fenced else { return }
-            try await target.heldRuns(workflowID: run.workflowID) { held in
-                guard held.contains(where: { $0.runID == run.runID && $0.stage != .fenced }) else { return }
-                report.add(
-                    .held, workflowID: run.workflowID, runID: run.runID,
-                    "this cluster holds another copy of the run: delete it with 'raftoral import --held delete'")
-            }
+            report.warn(
+                "Held runs of this move have already continued here. If they came from a copy, they lack what followed it."
+            )
         default: report.add(.refused, workflowID: run.workflowID, runID: run.runID, result.problem)
         }
     }

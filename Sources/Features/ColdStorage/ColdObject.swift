@@ -43,31 +43,40 @@ struct ColdObject: Sendable {
     private let state: ExecutionState
     private let history: [UInt8]
 
+    /// A history that JSON cannot express follows the state as a fourth word, so that no run stops the retention of the others.
     static func bytes(of run: Execution) throws -> [UInt8] {
+        if let object = try? bytes(of: run, isJSON: true) { return object }
+        return try bytes(of: run, isJSON: false)
+    }
+
+    private static func bytes(of run: Execution, isJSON: Bool) throws -> [UInt8] {
         let line = RunLine(
-            workflowID: run.request.workflowID, runID: run.state.runID, history: run.history.bytes,
-            description: run.description.encoded())
+            workflowID: run.request.workflowID, runID: run.state.runID, history: isJSON ? run.history.bytes : [],
+            description: isJSON ? run.description.encoded() : [])
         var bytes = Array(" \(run.id.index.rawValue) ".utf8) + Base64.encode(run.wholeState.encoded())
+        if !isJSON { bytes += Array(" ".utf8) + Base64.encode(run.history.bytes) }
         bytes += #"","#.utf8
         bytes += try line.json().dropFirst()
         bytes.insert(contentsOf: start + String(StateFiles.checksumOf(bytes)).utf8, at: 0)
         // This becomes the only copy, so it has to be readable.
         guard bytes.count <= coldObjectByteCountMax else { throw ImpossibleContent("it is too large") }
-        _ = try Self(bytes)
+        _ = try Self(bytes).run(in: NamespaceRecord())
         return bytes
     }
 
     init(_ bytes: [UInt8]) throws {
         let words = bytes.dropFirst(Self.start.count).prefix { $0 != UInt8(ascii: "\"") }
-            .split(separator: UInt8(ascii: " "), maxSplits: 2)
-        guard bytes.starts(with: Self.start), words.count == 3,
+            .split(separator: UInt8(ascii: " "), maxSplits: 3)
+        guard bytes.starts(with: Self.start), words.count >= 3,
             words[0].elementsEqual(String(StateFiles.checksumOf(Array(bytes[words[0].endIndex...]))).utf8),
             let number = UInt64(String(decoding: words[1], as: UTF8.self)),
             let stored = Base64.decode(eitherAlphabet: Array(words[2]))
         else { throw ImpossibleContent("its checksum is wrong") }
         index = LogIndex(number)
         state = try ExecutionState(stored: stored)
-        history = try RunLine(json: bytes[...]).history
+        history =
+            try words.count > 3
+            ? Base64.decode(eitherAlphabet: Array(words[3])) ?? [] : RunLine(json: bytes[...]).history
     }
 
     func run(in namespace: NamespaceRecord) throws -> Execution {

@@ -54,8 +54,8 @@ struct ColdPage: Sendable {
             } catch {
                 if let error = error as? StorageError { throw error }
                 obstacle =
-                    "run \(row.runID) of workflow '\(row.id.prefix(200))' cannot be written as JSON (\(error)): "
-                    + "make a backup, and delete that run"
+                    "run \(row.runID) of workflow '\(row.id.prefix(200))' cannot be exported (\(error)): "
+                    + "run 'raftoral cluster verify', or delete that run"
                 return
             }
             (expiry.milliseconds, expiry.lastRun) = (row.end, row.index)

@@ -1,3 +1,4 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralRouter
 import RaftoralTemporalMessages
@@ -25,7 +26,7 @@ extension Workflows {
         }
         runs.lookUp(name, in: namespace, for: call) { [runs] run in
             // After a restore, another run may have the index of an exported one.
-            if run?.request.workflowID == execution.workflowID {
+            if run?.request.workflowID.isExactly(execution.workflowID) == true {
                 return runs.find(name, in: namespace, for: call, body)
             }
             exported.find(execution, in: space, for: call) { run in

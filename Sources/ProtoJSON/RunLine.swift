@@ -19,7 +19,7 @@ package struct RunLine: Sendable {
     /// The JSON of one run in an export.
     package static let jsonByteCountMax = 256 << 20
     /// A history or a description that is read from JSON, as protobuf.
-    private static let messageByteCountMax = 64 << 20
+    private static let messageByteCountMax = 128 << 20
 
     private static let historyType = type("history.v1.History")
     private static let descriptionType = type("workflowservice.v1.DescribeWorkflowExecutionResponse")

@@ -134,6 +134,7 @@ def test_a_copy_has_the_same_histories_and_arrives_held(old, new):
     (line,) = old.lines("--query", "ExecutionStatus = 'Completed'")
     assert (line["workflowId"], line["workflowType"], line["status"]) == ("done", "Order", "WORKFLOW_EXECUTION_STATUS_COMPLETED")
 
+    assert "no export of a move" in old.run("export", "--finish", "all.jsonl", "--yes", code=1)[1]
     report = new.take("all.jsonl")
     assert counts(report) == (0, 1, 2) and "steps may repeat" in str(report["warnings"])
     assert new.events("done") == old.events("done") and new.events("large") == old.events("large")
@@ -172,7 +173,7 @@ def test_a_family_moves_after_its_attempt_has_ended_although_the_command_is_kill
     assert "holds it" in old.run("export", "--move", "--out", "rest.jsonl", code=1)[1]
     assert old.json("export", "--undo", "--yes")["running"] == 0
     assert old.pauses("Nightly") and not old.holds("other")
-    assert old.json("export", "--finish", "--yes", *query)["running"] == 2
+    assert old.json("export", "--finish", "move.jsonl", "--yes")["running"] == 2
     assert [line["workflowId"] for line in old.lines()] == ["other"]
 
 
@@ -186,7 +187,7 @@ def test_a_forced_move_releases_nothing_if_a_run_is_refused_and_can_be_undone(ol
     report = new.take("move.jsonl", code=1)
     assert report["outcome"] == "stopped" and report["problems"][0]["workflow_id"] == "taken" and new.holds("order")
     assert new.take("move.jsonl", "--undo", "--yes")["outcome"] == "undone"
-    assert "nothing was changed" in old.run("export", "--undo", code=1)[1] and old.holds("order")
+    assert "--yes" in old.run("export", "--undo", code=1)[1] and old.holds("order")
     assert old.json("export", "--undo", "--yes")["running"] == 2
     old["order"].call("RespondActivityTaskCompleted", task_token=attempt.task_token)
     assert not old.pauses("Nightly")

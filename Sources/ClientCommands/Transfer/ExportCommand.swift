@@ -22,17 +22,20 @@ package struct ExportCommand: ClientCommand {
     @Flag(help: "Hold the running runs and pause the schedules first, so that another cluster can continue them.")
     var move = false
     @Flag(help: "With --move: also hold runs of which a worker has a task.") var force = false
-    @Flag(help: "Delete the runs that --move with this query holds, after their import.") var finish = false
+    @Option(help: "The export of a move, after its import. Its held runs are deleted here.") var finish: String?
     @Flag(help: "Let the runs that --move with this query holds continue here.") var undo = false
     @Flag(name: .shortAndLong, help: "With --finish and --undo: do not ask.") var yes = false
 
     package init() {}
 
     package func validate() throws {
-        guard [out != nil, finish, undo].count(where: { $0 }) == 1, out != "" else {
-            throw ValidationError("Give one of --out PATH, --finish and --undo.")
+        guard [out != nil, finish != nil, undo].count(where: { $0 }) == 1, out != "" else {
+            throw ValidationError("Give one of --out PATH, --finish PATH and --undo.")
         }
         guard !move || out != nil else { throw ValidationError("--move needs --out.") }
+        guard finish == nil || query.isEmpty else {
+            throw ValidationError("--finish takes no --query: its file names the runs.")
+        }
         guard !force || move else { throw ValidationError("--force needs --move.") }
         guard out != "-" || format != .histories else {
             throw ValidationError("--format histories needs a folder as --out.")
@@ -47,13 +50,11 @@ package struct ExportCommand: ClientCommand {
                 try await export.write(isMove: move, isForced: force) { try writer(out, client.environment.disk) }
             } else {
                 let purpose =
-                    finish
+                    finish != nil
                     ? "if another cluster has imported the held runs, to delete them here"
                     : "if no other cluster continues the held runs, to release them here"
-                if !yes, await !context.reporter.confirms(purpose) {
-                    throw TransferFailure("nothing was changed: answer yes, or give --yes")
-                }
-                try await export.endMove(deletes: finish)
+                if !yes { try await context.requireConsent(purpose) }
+                if let finish { try await export.finish(finish) } else { try await export.undo() }
             }
             return export.report
         }
@@ -84,7 +85,7 @@ package struct ExportCommand: ClientCommand {
             out.map {
                 "✓ \($0 == "-" ? "standard output" : $0): \(report.running) running and \(report.ended) ended runs"
             }
-            ?? "✓ Held runs \(finish ? "deleted" : "released"): \(report.running)"
+            ?? "✓ Held runs \(undo ? "released" : "deleted"): \(report.running)"
         if out == "-" {
             Console.error((options.output == .json ? try? EmbeddedJSON.text(of: report) : nil) ?? line)
         } else {
@@ -92,7 +93,8 @@ package struct ExportCommand: ClientCommand {
         }
         if move {
             Console.error(
-                "  The running runs are held. Import them once, then delete them here with 'raftoral export --finish'.")
+                "  The running runs are held. Import them once, then delete them here with 'raftoral export --finish PATH'."
+            )
         }
         if undo { Console.error("  Delete the export of this move: importing it would repeat steps.") }
     }

@@ -83,8 +83,7 @@ final class ExportPage {
             let found = try run(position.after)
             if let found { problem = try add(found, root: rows.text(2)) }
             if let problem {
-                let stage: HoldStage = found?.isRunning == false ? .unspecified : .exported
-                let omitted = HeldRun(workflowID: rows.text(3), runID: rows.text(4), stage: stage, problem: problem)
+                let omitted = HeldRun(workflowID: rows.text(3), runID: rows.text(4), problem: problem)
                 page.omitted.append(omitted)
                 room -= omitted.encoded().count
             }
@@ -172,7 +171,8 @@ final class ExportPage {
             default: false
             }
         }
-        return losesMessage ? "it has ended with a message to another workflow, which an import does not deliver" : nil
+        return losesMessage
+            ? "it has ended with a message to another workflow, which only its own cluster can deliver" : nil
     }
 
     /// The next events of the run at `position` that fit into the page. An empty page takes one of any size.

@@ -69,6 +69,7 @@ struct ExportManifest: Sendable {
                     )
                 }
             case "id": id = try reader.text()
+            case "namespace": namespace = try reader.text()
             case "query": query = try reader.text()
             case "move": isMove = try reader.boolean()
             case "runs": runCount = Int(String(decoding: try reader.number(), as: UTF8.self))

@@ -55,7 +55,7 @@ package final class ExportWriter: @unchecked Sendable {
                 bytes += try line.json()
             } catch let failure as JSONFailure {
                 omitted.append(
-                    HeldRun(workflowID: run.workflowID, runID: run.runID, stage: run.stage, problem: "\(failure)"))
+                    HeldRun(workflowID: run.workflowID, runID: run.runID, problem: "\(failure)"))
             }
         }
         try write(bytes)

@@ -73,7 +73,7 @@ package final class RunExport {
             for run in page.runs {
                 fail(
                     run.workflowID, run.runID,
-                    "it began during the export, and stays here: move its client, and export again")
+                    "it began during the export, and stays here: import and --finish this move, then move again")
             }
         }
     }
@@ -81,10 +81,8 @@ package final class RunExport {
     private func append(_ page: ExportRunsResponse, to writer: ExportWriter, isMove: Bool) async throws {
         let runs = page.runs.filter { !isMove || $0.stage == .unspecified || $0.stage == .exported }
         let unwritten = try await context.environment.work.run { try writer.append(runs, isMove: isMove) }
-        for run in page.omitted + unwritten {
-            fail(run.workflowID, run.runID, run.problem)
-            guard !isMove || run.stage != .exported else { throw Self.stopped("a held run cannot be written") }
-        }
+        for run in page.omitted + unwritten { fail(run.workflowID, run.runID, run.problem) }
+        guard !isMove || report.problems == 0 else { throw Self.stopped("the runs above cannot move") }
         for run in runs where !unwritten.contains(where: { $0.runID == run.runID }) {
             if run.stage == .unspecified { report.ended += 1 } else { report.running += 1 }
             let found = try Temporal.DescribeWorkflowExecutionResponse(decoding: run.description)
@@ -173,19 +171,37 @@ package final class RunExport {
         }
     }
 
-    /// Deletes the runs that the move holds, or lets them and the schedules continue.
-    package func endMove(deletes: Bool) async throws {
-        try await pages(.held) { page in
-            let runs = page.runs.map { HeldRun(workflowID: $0.workflowID, runID: $0.runID) }
-            for (run, result) in zip(runs, try await cluster.resolve(runs, deletes: deletes)) {
-                if result.outcome == .refused {
-                    fail(run.workflowID, run.runID, result.problem)
-                } else {
-                    report.running += 1
-                }
-            }
-            context.reporter.progress(deletes ? "Deleting runs" : "Releasing runs", done: report.running, of: nil)
+    /// Lets the runs that the move holds, and its schedules, continue.
+    package func undo() async throws {
+        try await pages(.held) { try await resolve($0.runs, deletes: false) }
+        try await NamespaceSettings.resumeSchedules(query: query, on: cluster, context)
+    }
+
+    /// Deletes the held runs that the export has. A later attempt of the move may hold further runs, which are in no file.
+    package func finish(_ path: String) async throws {
+        let selection = FileSelection(path: path, namespace: "", query: "", workflowID: "")
+        let wrong = TransferFailure(
+            "\(path) is no export of a move of namespace '\(cluster.namespace)': give the one that was imported")
+        let (disk, work) = (context.environment.disk, context.environment.work)
+        let supply = try await work.run { try RunSupply(selection, disk: disk) { _ in throw wrong } }
+        guard let manifest = supply.manifest, manifest.isMove, manifest.namespace.isExactly(cluster.namespace) else {
+            throw wrong
         }
-        if !deletes { try await NamespaceSettings.resumeSchedules(query: query, on: cluster, context) }
+        while let batch = try await work.run({ try supply.next() }) {
+            for run in batch.omitted { fail(run.workflowID, run.runID, run.problem) }
+            try await resolve(batch.runs.filter { $0.stage == .fenced }, deletes: true)
+        }
+    }
+
+    private func resolve(_ runs: [TransferredRun], deletes: Bool) async throws {
+        let held = runs.map { HeldRun(workflowID: $0.workflowID, runID: $0.runID) }
+        for (run, result) in zip(runs, try await cluster.resolve(held, deletes: deletes)) {
+            if result.outcome == .refused {
+                fail(run.workflowID, run.runID, result.problem)
+            } else {
+                report.running += 1
+            }
+        }
+        context.reporter.progress(deletes ? "Deleting runs" : "Releasing runs", done: report.running, of: nil)
     }
 }

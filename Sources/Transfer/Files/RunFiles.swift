@@ -1,3 +1,4 @@
+import Glibc
 import RaftoralBase
 import RaftoralMessages
 import RaftoralProtoJSON
@@ -17,6 +18,7 @@ struct RunFiles {
     private(set) var manifest: ExportManifest?
     private let disk: any Disk
     private let workflowID: String
+    private let isFolder: Bool
     /// The paths that are left, the next one last.
     private var pending: [(path: String, depth: Int)] = []
     private var objects: JSONObjects?
@@ -25,6 +27,7 @@ struct RunFiles {
     init(_ path: String, workflowID: String, disk: any Disk) throws {
         (self.disk, self.workflowID) = (disk, workflowID)
         let names = try? disk.list(path)
+        isFolder = names != nil
         if let names, !names.contains(ExportManifest.indexName) {
             guard !names.contains(ExportManifest.indexName + IncomingFile.temporarySuffix) else {
                 throw TransferFailure("\(path) is an incomplete export: repeat 'raftoral export'")
@@ -95,15 +98,15 @@ struct RunFiles {
             if let json = try objects?.next() { return json }
             objects = nil
             guard let (path, depth) = pending.popLast() else { return nil }
-            do {
-                let names = try disk.list(path)
-                guard depth < Self.folderDepthMax else {
-                    throw TransferFailure("\(path) lies too deep: give --from a folder nearer to it")
-                }
-                pending += names.reversed().filter { !$0.hasPrefix(".") }.map { (path + "/" + $0, depth + 1) }
-            } catch let error as DiskError where error.kind != .permissionDenied {
+            var status = stat()
+            if stat(path, &status) == 0, status.st_mode & S_IFMT != S_IFDIR {
                 if path.hasSuffix(".json") || path.hasSuffix(".jsonl") { objects = try JSONObjects(path, disk: disk) }
+                continue
             }
+            guard depth < Self.folderDepthMax else {
+                throw TransferFailure("\(path) lies too deep: give --from a folder nearer to it")
+            }
+            pending += try disk.list(path).reversed().filter { !$0.hasPrefix(".") }.map { (path + "/" + $0, depth + 1) }
         }
     }
 
@@ -150,9 +153,11 @@ struct RunFiles {
     /// Takes the missing ids from the history. The run of a reset begins with the events of its base.
     private func identify(_ line: inout RunLine) throws {
         let start = try Self.start(of: line)
-        if line.workflowID.isEmpty { line.workflowID = start.workflowID.isEmpty ? workflowID : start.workflowID }
+        if line.workflowID.isEmpty {
+            line.workflowID = start.workflowID.isEmpty && !isFolder ? workflowID : start.workflowID
+        }
         guard !line.workflowID.isEmpty else {
-            throw TransferFailure("the history lacks its workflow id: give --workflow-id")
+            throw TransferFailure("the history lacks its workflow id: import its file alone, with --workflow-id")
         }
         guard line.runID.isEmpty else { return }
         line.runID = start.originalExecutionRunID

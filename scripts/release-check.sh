@@ -81,6 +81,11 @@ login() {
     scripts/deps.sh chromium nginx && make build && python=$(scripts/venv.sh) || return
     RAFTORAL=.build/release/raftoral RAFTORAL_SIGN_IN=1 "$python" -m pytest -q Tests/Python/test_{login,page_sign_in}.py
 }
+cutover() {
+    local python
+    make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_EVERY_CALL=1 "$python" -m pytest -q Tests/Python/test_import.py -k killed
+}
 bounds() {
     local python
     make build && python=$(scripts/venv.sh) || return
@@ -99,7 +104,7 @@ tenants() { make bench-tenants; }
 exports() { make bench-import; }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn cold equal temporal everything promotion failover kubernetes ui seaweedfs jwt login bounds address thread benchmarks tenants exports soak)
+all=(dist packages cluster versions migration examples simulate models kills churn cold equal temporal everything promotion failover kubernetes ui seaweedfs jwt login cutover bounds address thread benchmarks tenants exports soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -85,7 +85,7 @@ struct RaftoralCommand: ParsableCommand {
             ServeCommand.self, WorkflowCommand.self, StatusCommand.self, ScheduleCommand.self, BatchCommand.self,
             ActivityCommand.self, QueueCommand.self, DeploymentCommand.self,
             EndpointCommand.self, OperationCommand.self, WebhookCommand.self,
-            ExportCommand.self, LoginCommand.self, LogoutCommand.self, ConfigCommand.self,
+            ExportCommand.self, LoginCommand.self, LogoutCommand.self, ConfigCommand.self, ImportCommand.self,
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
             UICommand.self, ArchiveCommand.self,

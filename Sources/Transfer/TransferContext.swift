@@ -26,6 +26,13 @@ package struct TransferContext {
         }
     }
 
+    /// Fails unless the operator agrees. `purpose` completes "Type yes".
+    package func requireConsent(_ purpose: String) async throws {
+        guard await reporter.confirms(purpose) else {
+            throw TransferFailure("nothing has changed, because the answer was not yes: --yes skips the question")
+        }
+    }
+
     /// Runs `body` for up to `width` items at a time, and returns the results in the order of the items.
     package func map<Item, Output>(
         _ items: [Item], width: Int = 16, _ body: @escaping (Item) async throws -> Output

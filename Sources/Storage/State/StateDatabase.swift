@@ -67,6 +67,16 @@ package final class StateDatabase {
         }
     }
 
+    /// Opens an empty database whose file, in `TMPDIR`, has no name, so that it vanishes even if the process is killed.
+    package init(scratchCacheByteCount: Int) throws(StorageError) {
+        let unused = MemoryDisk()
+        (path, disk, journal) = ("a temporary file in TMPDIR", unused, .none)
+        vfs = StateVFS(disk: unused, journalIndex: nil)
+        try check(
+            sqlite3_open_v2("", &connection, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_NOMUTEX, nil))
+        try run("PRAGMA cache_size = -\(scratchCacheByteCount / 1024); PRAGMA journal_mode = OFF; BEGIN")
+    }
+
     private func open(_ flags: Int32) throws(StorageError) {
         try check(sqlite3_open_v2(Self.plain(path), &connection, flags | SQLITE_OPEN_NOMUTEX, vfs.name))
         sqlite3_extended_result_codes(connection, 1)

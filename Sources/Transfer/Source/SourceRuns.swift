@@ -62,12 +62,12 @@ extension NamespaceClient {
                 + "or \(TemporalSource.historyPageCountMax) pages: leave it out with --query", code: .outOfRange)
     }
 
-    /// A run that has ended is left as it is. Only its history tells whether the fence has ended it.
-    package func terminate(workflowID: String, runID: String, reason: String) async throws {
+    /// Returns false if the run has already ended. Only its history tells whether the fence has ended it.
+    package func terminate(workflowID: String, runID: String, reason: String) async throws -> Bool {
         try await call(
             Temporal.TerminateWorkflowExecutionRequest(
                 namespace: namespace, workflowExecution: .init(workflowID: workflowID, runID: runID), reason: reason,
-                identity: TemporalSource.identity), tolerating: [.notFound])
+                identity: TemporalSource.identity), tolerating: [.notFound]) != nil
     }
 }
 

@@ -78,6 +78,18 @@ package final class TemporalSource: NamespaceClient {
         }
     }
 
+    /// Makes one attempt, and returns only its code.
+    func probe<Request: MethodRequest>(_ request: Request, timeout: Nanoseconds) async -> GRPCCode {
+        await context.pause(pace.reserve(at: context.environment.clock.now))
+        do throws(GRPCStatus) {
+            _ = try await client.call(
+                Request.methodPath, RawMessage(request.encoded()), RawMessage.self, timeout: timeout)
+            return .ok
+        } catch {
+            return error.code
+        }
+    }
+
     private func isRepeated(_ path: String, after status: GRPCStatus) -> Bool {
         switch status.code {
         case .resourceExhausted: true

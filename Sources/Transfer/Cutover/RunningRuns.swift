@@ -1,0 +1,84 @@
+import RaftoralBase
+import RaftoralTemporalMessages
+
+/// Moves families until nothing selected runs on the source.
+struct RunningRuns {
+    /// The passes over one family in a row. It needs two if nothing intervenes.
+    private static let passCount = 4
+    /// How often an import lists again because the source's list still shows fenced runs as running.
+    static let laggingListCountMax = 20
+    /// A later list covers the runs that ended up to this long before the newest one of the first list.
+    private static let overlapMicroseconds: Int64 = 600_000_000
+
+    let sides: Sides
+
+    func moveAll(listedUntil microseconds: Int64) async throws {
+        let since = max(0, microseconds - Self.overlapMicroseconds)
+        let pending = "state IN ('mentioned', 'running', 'saved', 'ended')"
+        var (lagCount, moveCount) = (0, 0)
+        while true {
+            let lags = try await sides.listSource(since: since)
+            if try sides.catalog.count(pending) == 0 {
+                lagCount += 1
+                guard lags, lagCount < Self.laggingListCountMax else { break }
+                await sides.wait("the source's list to catch up.")
+                continue
+            }
+            moveCount += 1
+            if moveCount > 2 { await sides.wait("clients to stop starting workflows on the source.") }
+            while try sides.catalog.count(pending) > 0 {
+                try await sides.each(RunFilter.state(.mentioned)) { try await sides.describe($0.name) }
+                if try sides.catalog.count(RunFilter.open) > 0 {
+                    try await moveFamilies()
+                } else {
+                    try await EndedRuns(sides: sides).copyAll()
+                }
+            }
+        }
+        try await holdReappeared()
+    }
+
+    private func moveFamilies() async throws {
+        guard try sides.catalog.count(RunFilter.familyHead) > 0 else {
+            throw TransferFailure(
+                "the source names runs as their own ancestors: leave them out with --query, after --undo")
+        }
+        var (work, waitingCount, hasSeenWorker) = ("", 0, false)
+        try await sides.each(RunFilter.familyHead, "Moving running workflows") { row in
+            guard !hasSeenWorker else { return }
+            var (taskCount, awaited): (Int?, String) = (nil, "the source to terminate \(row.name.text)")
+            passes: for _ in 0..<Self.passCount {
+                let read = try await SourceRun.read(row.name, from: sides.source)
+                // A family whose head the list did not name may have taken the run meanwhile.
+                guard try sides.catalog.state(of: row.name)?.isOpen == true else { return }
+                guard let head = read else { return try await sides.noteVanished(row.name) }
+                if let taskCount, taskCount != head.completedTaskCount, !sides.isForced { hasSeenWorker = true }
+                taskCount = head.completedTaskCount
+                switch try await FamilyMove(sides, head: head).run() {
+                case .settled: return
+                case .needsAnotherPass: continue
+                case .waits(let text):
+                    awaited = text
+                    break passes
+                }
+            }
+            (work, waitingCount) = (awaited, waitingCount + 1)
+        }
+        if waitingCount > 0 { await sides.wait(forWork: work, of: waitingCount) }
+        if hasSeenWorker || waitingCount > 0 { try await WorkerWatch(sides: sides).waitForWorkers() }
+    }
+
+    /// It asks for each workflow id, because a list may not show the new run yet, and the query may not select it.
+    private func holdReappeared() async throws {
+        try await sides.each(RunFilter.state(.fenced), "Looking for workflow ids that have reappeared") { row in
+            guard let newest = try await sides.describe(row.name.newest)?.info.name, newest != row.name else { return }
+            try sides.leaveReappeared(newest)
+            try await sides.keepHeld(row.name, .held, "the source has a newer run of this workflow, \(newest.runID)")
+        }
+        while try sides.catalog.count(RunFilter.besideFailed) > 0 {
+            try await sides.each(RunFilter.besideFailed) { row in
+                try await sides.keepHeld(row.name, .held, "its parent or one of its children stays held")
+            }
+        }
+    }
+}

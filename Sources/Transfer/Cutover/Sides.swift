@@ -1,0 +1,216 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+typealias RunFilter = RunCatalog.Filter
+
+/// The source and the cluster, and what the steps of a cut-over have learned about them.
+final class Sides {
+    /// Runs, or families of runs, that an import works on at a time.
+    static let concurrentCountMax = 32
+    /// Task queues whose workers an import looks for, and whose settings it copies.
+    static let queueCountMax = 10_000
+
+    /// Ends the command before the release. The report says why.
+    struct Stop: Error {}
+
+    let source: TemporalSource
+    let target: ImportTarget
+    let context: TransferContext
+    let query: String
+    let isForced: Bool
+    let catalog: RunCatalog
+    var report = ImportReport()
+    /// The task queues of the running runs and of their activities.
+    private(set) var queues: Set<UTF8Key> = []
+    private var lastWait: (text: String, time: Nanoseconds)?
+
+    init(source: TemporalSource, target: ImportTarget, context: TransferContext, query: String, isForced: Bool) throws {
+        (self.source, self.target, self.context) = (source, target, context)
+        (self.query, self.isForced) = (query, isForced)
+        catalog = try RunCatalog()
+    }
+
+    func add(_ kind: ImportReport.Kind, _ name: ForeignName, _ message: String) {
+        report.add(kind, workflowID: name.workflowID, runID: name.runID, message)
+    }
+
+    /// Pauses for a moment, and tells the operator why from time to time.
+    func wait(_ text: String) async {
+        let now = context.environment.clock.now
+        if lastWait.map({ now - $0.time > .seconds($0.text == text ? 30 : 2) }) ?? true {
+            lastWait = (text, now)
+            context.reporter.note("Waiting for \(text)")
+        }
+        await context.pause(.milliseconds(500))
+    }
+
+    func wait(forWork work: String, of count: Int) async {
+        await wait(
+            work + (count > 1 ? ", and \(count - 1) more." : ".")
+                + (isForced ? "" : " --force does not wait for attempts."))
+    }
+
+    /// Runs `body` concurrently for the runs that match now.
+    func each(_ filter: String, _ step: String? = nil, _ body: @escaping (RunCatalog.Row) async throws -> Void)
+        async throws
+    {
+        let total = try catalog.makeDue(filter)
+        var done = 0
+        try await context.repeatConcurrently(width: min(total, Self.concurrentCountMax)) { [self] in
+            guard let row = try catalog.nextDue() else { return false }
+            try await body(row)
+            done += 1
+            if let step { context.reporter.progress(step, done: done, of: total) }
+            return true
+        }
+    }
+
+    // MARK: - The source
+
+    /// Lists the selected runs, or those that are running or have ended since a time. Returns whether the list lacks a fence.
+    @discardableResult
+    func listSource(since microseconds: Int64? = nil) async throws -> Bool {
+        var (filter, count, lags) = (query, 0, false)
+        if let microseconds {
+            filter =
+                (query.isEmpty ? "" : "(\(query)) AND ")
+                + "(ExecutionStatus = 'Running' OR CloseTime >= \(microseconds * 1_000))"
+        }
+        do {
+            try await source.list(filter) { page in
+                for info in page where !info.name.runID.isEmpty {
+                    try note(info)
+                    if info.isRunning, try catalog.state(of: info.name) == .fenced { lags = true }
+                }
+                count += page.count
+                if microseconds == nil { context.reporter.progress("Listing the source's runs", done: count, of: nil) }
+            }
+        } catch  where microseconds != nil && error.callCode == .invalidArgument {
+            // Not every visibility store can combine conditions.
+            return try await listSource()
+        }
+        return lags
+    }
+
+    /// Returns nil if the source has no such run.
+    @discardableResult
+    func describe(_ name: ForeignName) async throws -> Temporal.DescribeWorkflowExecutionResponse? {
+        let found = try await source.describe(workflowID: name.workflowID, runID: name.runID)?.value
+        guard !name.runID.isEmpty else { return found }
+        if var info = found?.info {
+            info.execution = name
+            try note(info)
+        } else if try catalog.state(of: name)?.isHeld != true {
+            try catalog.set(name, .left)
+        }
+        return found
+    }
+
+    /// Makes the run and its relatives part of the move.
+    func include(_ run: SourceRun) throws {
+        try catalog.mention([run.name] + run.relatives)
+        if let info = run.description.workflowExecutionInfo { try note(info) }
+        for queue in run.activityQueues where run.isRunning { note(queue: queue.text) }
+    }
+
+    /// Whether another import has fenced the run, and has not been undone.
+    func isFencedElsewhere(_ run: SourceRun) async throws -> Bool {
+        guard let id = run.fenceID, id != target.record.id else { return false }
+        return try await describe(run.name.newest)?.info.name == run.name
+    }
+
+    /// Whether the source has started the run after an earlier one of its id had moved.
+    func hasReappeared(_ name: ForeignName, closedMicroseconds: Int64) throws -> Bool {
+        try catalog.moved(beside: name).map { $0.closedMicroseconds <= closedMicroseconds } ?? false
+    }
+
+    func leaveReappeared(_ name: ForeignName) throws {
+        guard try catalog.state(of: name) != .left else { return }
+        try catalog.mention([name])
+        try catalog.set(name, .left)
+        add(
+            .reappeared, name,
+            "the source has started this run after the workflow had moved. Switch the client that started it, "
+                + "and decide which of the two runs continues")
+    }
+
+    func noteVanished(_ name: ForeignName) async throws {
+        guard try catalog.state(of: name)?.isHeld == true else { return try catalog.set(name, .left) }
+        try await keepHeld(
+            name, .vanished,
+            "the source has deleted the run. Only the read before the fence is left, which may lack signals and results"
+        )
+    }
+
+    /// Describes a message of the run that failed because its receiver had been fenced, if there is one.
+    func lostMessage(of run: SourceRun) async throws -> String? {
+        for (receiver, time) in run.unreached {
+            guard let held = try catalog.held(workflowID: receiver.text),
+                let info = try await describe(held.name)?.info,
+                info.status == .terminated, info.closedMicroseconds <= time
+            else { continue }
+            return "its signal or cancel request to \(held.name.text) failed, because that workflow had already moved"
+        }
+        return nil
+    }
+
+    private func note(_ info: Temporal.WorkflowExecutionInfo) throws {
+        try catalog.note(info)
+        if info.isRunning { note(queue: info.taskQueue) }
+    }
+
+    private func note(queue: String) {
+        guard queues.count < Self.queueCountMax else {
+            return report.warn("only \(Self.queueCountMax) task queues are checked for workers and settings")
+        }
+        if !queue.isEmpty { queues.insert(UTF8Key(queue)) }
+    }
+
+    // MARK: - The cluster
+
+    func listTarget() async throws {
+        var count = 0
+        do {
+            try await target.list("") { page in
+                for info in page { try catalog.noteHere(info) }
+                count += page.count
+                if count > 0 { context.reporter.progress("Listing the cluster's runs", done: count, of: nil) }
+            }
+        } catch  where error.callCode == .notFound {
+            // The import has yet to create the namespace.
+        }
+    }
+
+    func readJournal() async throws {
+        let states: [HoldStage: RunCatalog.State] = [.saved: .saved, .fenced: .fenced, .failed: .failed]
+        try await target.heldRuns { page in
+            for run in page {
+                guard let state = states[run.stage] else { continue }
+                let name = ForeignName(workflowID: run.workflowID, runID: run.runID)
+                try catalog.mention([name])
+                guard try catalog.state(of: name) != state else { continue }
+                try catalog.set(name, state)
+                try catalog.set(name, parent: ForeignName(workflowID: run.parentWorkflowID, runID: run.parentRunID))
+                if state == .failed { add(.held, name, run.problem) }
+            }
+        }
+    }
+
+    /// Keeps a run held after the release, until an operator decides.
+    func keepHeld(_ name: ForeignName, _ kind: ImportReport.Kind, _ problem: String) async throws {
+        guard try catalog.state(of: name) != .failed else { return }
+        let run = HeldRun(workflowID: name.workflowID, runID: name.runID, stage: .failed, problem: problem)
+        for result in try await target.mark([run]) where result.outcome == .refused {
+            throw stop(.refused, name, result.problem)
+        }
+        try catalog.set(name, .failed)
+        add(kind, name, problem)
+    }
+
+    func stop(_ kind: ImportReport.Kind, _ name: ForeignName, _ message: String) -> Stop {
+        add(kind, name, message)
+        return Stop()
+    }
+}

@@ -1,0 +1,97 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralTemporalMessages
+
+/// Finds the obstacles to a move, and the relatives of the selected runs. It only reads, on both sides.
+final class Survey {
+    /// A run is read twice with two calls, terminated, and looked up once more.
+    private static let callsPerMove = 6.0
+    /// The look for workers, and the lag of the last list.
+    private static let fixedSeconds = 3
+
+    private let sides: Sides
+    /// The obstacles that prevent the move. An ended run that cannot come is none.
+    private(set) var obstacleCount = 0
+    private let checksEndedRuns: Bool
+    private var (runCount, busyCount) = (0, 0)
+    private var work = ""
+
+    init(_ sides: Sides, checksEndedRuns: Bool) { (self.sides, self.checksEndedRuns) = (sides, checksEndedRuns) }
+
+    func run() async throws {
+        let (catalog, clock) = (sides.catalog, sides.context.environment.clock)
+        // Any selected run may name relatives that the query does not select.
+        let ended = checksEndedRuns ? "1" : RunFilter.terminated
+        let filter = sides.query.isEmpty ? "state IN ('mentioned', 'running') OR state = 'ended' AND \(ended)" : "1"
+        let (began, total) = (clock.now, try catalog.count(filter))
+        var last: RunCatalog.Row?
+        while try catalog.next(filter, after: last) != nil {
+            try await sides.context.repeatConcurrently(width: Sides.concurrentCountMax) { [self] in
+                guard let row = try catalog.next(filter, after: last) else { return false }
+                last = row
+                do {
+                    try await check(row.name)
+                } catch  where error.callCode == .outOfRange {
+                    if row.state != .ended { obstruct(.refused, row.name, "\(error)") }
+                    if row.state == .ended, checksEndedRuns { sides.add(.refused, row.name, "\(error)") }
+                }
+                runCount += 1
+                sides.context.reporter.progress("Checking runs", done: runCount, of: max(total, runCount))
+                return true
+            }
+        }
+        let secondsPerCall = max(
+            Double(clock.now - began) / 1e9 / Double(2 * max(1, runCount)),
+            1 / Double(max(1, sides.source.callsPerSecond)))
+        let calls = Double(try catalog.count(RunFilter.open)) * Self.callsPerMove
+        sides.report.pauseSeconds = calls == 0 ? 0 : Self.fixedSeconds + Int(calls * secondsPerCall)
+        if checksEndedRuns, busyCount > 0 {
+            sides.report.warn(
+                "the import will wait for work that is under way, such as \(work) (runs with such work: \(busyCount))")
+        }
+    }
+
+    private func check(_ name: ForeignName) async throws {
+        guard let run = try await SourceRun.read(name, from: sides.source) else {
+            try await sides.describe(name)
+            return
+        }
+        try sides.include(run)
+        guard let state = try sides.catalog.state(of: name), state == .running || state == .ended else { return }
+        if try sides.hasReappeared(name, closedMicroseconds: run.closedMicroseconds) {
+            return try sides.leaveReappeared(name)
+        }
+        if run.fenceID == sides.target.record.id, sides.target.record.phase == .done {
+            // It has moved here, and has been deleted since.
+            return try sides.catalog.set(name, .left)
+        }
+        if !sides.isForced, try await sides.isFencedElsewhere(run) {
+            return obstruct(
+                .fencedElsewhere, name,
+                "import \(run.fenceID ?? "") has taken this run, and this cluster lacks it. "
+                    + "Check --address and --namespace. --force leaves such runs out")
+        }
+        guard run.isRunning || checksEndedRuns else { return }
+        if try sides.catalog.matches(name, RunFilter.here()) {
+            return obstruct(.refused, name, FamilyMove.presentProblem)
+        }
+        if let found = run.work(isForced: sides.isForced) {
+            (work, busyCount) = (found, busyCount + 1)
+            try sides.catalog.set(name, isBusy: true)
+        }
+        for result in try await sides.target.check([run.transferred(from: sides.source, .saved)])
+        where result.outcome == .refused {
+            sides.add(.refused, name, result.text)
+            if run.isRunning { obstacleCount += 1 }
+        }
+    }
+
+    private func obstruct(_ kind: ImportReport.Kind, _ name: ForeignName, _ message: String) {
+        obstacleCount += 1
+        sides.add(kind, name, message)
+    }
+}
+
+extension ImportResult {
+    var text: String { eventID == 0 ? problem : "event \(eventID): \(problem)" }
+}

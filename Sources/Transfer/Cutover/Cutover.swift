@@ -41,7 +41,7 @@ package struct Cutover {
         } catch is Sides.Stop {
             if isUnfinished {
                 sides.report.warn(
-                    "the import is unfinished, and its runs are held: repeat the command, or add --undo to resume them on the source"
+                    "the import is unfinished, so its runs are held and the namespace starts none: repeat the command, or add --undo"
                 )
             }
             var stopped = try report(.stopped, running: "0")
@@ -54,11 +54,17 @@ package struct Cutover {
             for difference in try await settings.differences(on: target) { sides.report.add(.setting, difference) }
         }
         try await compare()
-        if isUnfinished { try await target.update(phase: .done) }
-        return try report(.imported, running: RunFilter.moved)
+        var result = try report(.imported, running: RunFilter.moved)
+        if isUnfinished {
+            try await target.update(phase: .done)
+            // The query may no longer select the runs that an earlier command has fenced.
+            result.running = max(result.running, Int(target.record.releasedCount))
+        }
+        return result
     }
 
     private var isUnfinished: Bool { ![.unspecified, .done, .undone].contains(target.record.phase) }
+    private var isRepetition: Bool { target.record.phase == .done && isSameImport }
     private var isSameImport: Bool { target.record.source == source.name && target.record.query.isExactly(sides.query) }
 
     /// Reads the journal, the settings and the lists.
@@ -112,13 +118,19 @@ package struct Cutover {
             guard try await survey(settings, checksEndedRuns: false) else { throw Sides.Stop() }
         }
         let (running, ended) = (try catalog.count(RunFilter.open), try catalog.count(RunFilter.state(.ended)))
-        if target.record.phase == .done, isSameImport, running + ended == 0 { return false }
+        if isRepetition, running + ended == 0 { return false }
         let pause = sides.report.pauseSeconds > 0 ? " They pause for about \(sides.report.pauseSeconds) s." : ""
         context.reporter.note(
             "To move from \(source.name): running runs \(running), ended runs \(ended), schedules \(settings.schedules.count)."
         )
         context.reporter.note(
             "The import terminates the running runs on the source, and they continue in this cluster.\(pause)")
+        if !isRepetition {
+            let seconds = max(1, sides.report.pauseSeconds + ended / max(1, source.callsPerSecond))
+            context.reporter.note(
+                "Namespace '\(target.namespace)' of the cluster starts no workflows until the import ends, in \(seconds) s or more."
+            )
+        }
         context.reporter.note(ImportUndo.caveats)
         if asks {
             for warning in sides.report.warnings { context.reporter.warn(warning) }
@@ -133,9 +145,8 @@ package struct Cutover {
 
     private func begin(_ settings: NamespaceSettings) async throws {
         // Fetching a few late runs must not interrupt a namespace that has already moved.
-        let hasMoved = target.record.phase == .done && isSameImport
         try await target.begin(
-            source: source.name, query: sides.query, closesNamespace: !hasMoved,
+            source: source.name, query: sides.query, closesNamespace: !isRepetition,
             sourceRetentionMilliseconds: settings.retentionMilliseconds)
     }
 
@@ -151,6 +162,14 @@ package struct Cutover {
     }
 
     private func compare() async throws {
+        try await target.heldRuns { page in
+            for run in page where run.stage != .copied && run.stage != .exported {
+                let name = ForeignName(workflowID: run.workflowID, runID: run.runID)
+                guard try catalog.state(of: name) != .failed else { continue }
+                try catalog.set(name, .failed)
+                sides.add(.held, name, "the release has left the run at the stage '\(run.stage)': repeat the command")
+            }
+        }
         try await sides.listTarget()
         try await sides.listSource()
         try await sides.each(RunFilter.state(.running)) { try await sides.describe($0.name) }

@@ -14,8 +14,6 @@ final class FamilyMove {
     static let presentProblem =
         "the cluster has a copy of this run, which is still running on the source: delete the copy"
     private static let width = 8
-    /// A parent close policy that has not acted after this time is not waited for.
-    private static let policyMicroseconds: Int64 = 60_000_000
 
     enum Outcome {
         /// The family has moved, or moves with another head.
@@ -50,6 +48,8 @@ final class FamilyMove {
     init(_ sides: Sides, head: SourceRun) { (self.sides, self.head) = (sides, head) }
 
     func run() async throws -> Outcome {
+        let clock = sides.context.environment.clock
+        let began = clock.continuousNow
         try sides.include(head)
         var above: Member?
         if let parent = try await findParent() {
@@ -66,11 +66,15 @@ final class FamilyMove {
                 return .waits("the parent close policy of \(head.name.text)")
             }
         }
-        if above == nil, let work = head.work(isForced: sides.isForced) { return .waits(work) }
+        if above == nil, let work = sides.work(of: head) { return .waits(work) }
         guard let first = try await take(head, below: above, mayWait: true) else { return .settled }
         let levels = try await descend(from: first)
         if isStale { return .needsAnotherPass }
-        guard levels.joined().allSatisfy(\.isFenced) else { return try await fence(levels) }
+        guard levels.joined().allSatisfy(\.isFenced) else {
+            // While this command was suspended, another one may have undone the import and deleted the saved runs.
+            if clock.continuousNow - began > .seconds(2) { try await sides.target.update() }
+            return try await fence(levels)
+        }
         try await store(head, parentIsFenced: above != nil, doubt: doubt)
         return .settled
     }
@@ -94,7 +98,7 @@ final class FamilyMove {
     private func awaitsPolicy(of parent: Temporal.DescribeWorkflowExecutionResponse) -> Bool {
         let policy = parent.pendingChildren.first { head.continues($0, of: parent.info.name) }?.parentClosePolicy
         let age = sides.context.environment.clock.wallMilliseconds * 1_000 - parent.info.closedMicroseconds
-        return head.isRunning && age.magnitude < Self.policyMicroseconds
+        return head.isRunning && age.magnitude < Sides.quietMicroseconds
             && (parent.workflowExtendedInfo?.resetRunID ?? "").isEmpty
             && (policy == .terminate || policy == .requestCancel && !head.isCancelRequested)
     }
@@ -156,7 +160,7 @@ final class FamilyMove {
             return nil
         }
         let member = Member(run.name, parent: parent, children: run.description.pendingChildren, isFenced: isFenced)
-        if mayWait, let work = run.work(isForced: sides.isForced) {
+        if mayWait, let work = sides.work(of: run) {
             for waiting in sequence(first: member, next: { $0.parent }).prefix(while: { !$0.isFenced }) {
                 waiting.work = work
             }
@@ -178,9 +182,10 @@ final class FamilyMove {
                 problem = (.uncertain, lost)
             }
             if let activity = run.startedActivity {
-                sides.report.warn(
+                let text =
                     "activity '\(activity.activityID)' of \(run.name.text) was under way at the fence: complete it, or it times out"
-                )
+                if sides.isForced { sides.report.warn(text) } else { sides.add(.uncertain, run.name, text) }
+                sides.hasSeenWorker = true
             }
         }
         // A doubtful run never has the stage FENCED, from which a repeated command would release it.
@@ -211,6 +216,7 @@ final class FamilyMove {
             defer { file.close() }
             try json.withUnsafeBytes { try file.write($0, at: 0) }
             try file.synchronizeData()
+            try environment.disk.synchronizeDirectory(".")
             return "The read after the fence is in the file \(path)"
         } catch {
             return "Only the source has the read after the fence: \(error)"

@@ -43,16 +43,17 @@ struct RunningRuns {
             throw TransferFailure(
                 "the source names runs as their own ancestors: leave them out with --query, after --undo")
         }
-        var (work, waitingCount, hasSeenWorker) = ("", 0, false)
+        var (work, waitingCount) = ("", 0)
+        sides.hasSeenWorker = false
         try await sides.each(RunFilter.familyHead, "Moving running workflows") { row in
-            guard !hasSeenWorker else { return }
+            guard !sides.hasSeenWorker || sides.isForced else { return }
             var (taskCount, awaited): (Int?, String) = (nil, "the source to terminate \(row.name.text)")
             passes: for _ in 0..<Self.passCount {
                 let read = try await SourceRun.read(row.name, from: sides.source)
                 // A family whose head the list did not name may have taken the run meanwhile.
                 guard try sides.catalog.state(of: row.name)?.isOpen == true else { return }
                 guard let head = read else { return try await sides.noteVanished(row.name) }
-                if let taskCount, taskCount != head.completedTaskCount, !sides.isForced { hasSeenWorker = true }
+                if let taskCount, taskCount != head.completedTaskCount { sides.hasSeenWorker = true }
                 taskCount = head.completedTaskCount
                 switch try await FamilyMove(sides, head: head).run() {
                 case .settled: return
@@ -65,7 +66,7 @@ struct RunningRuns {
             (work, waitingCount) = (awaited, waitingCount + 1)
         }
         if waitingCount > 0 { await sides.wait(forWork: work, of: waitingCount) }
-        if hasSeenWorker || waitingCount > 0 { try await WorkerWatch(sides: sides).waitForWorkers() }
+        if sides.hasSeenWorker || waitingCount > 0 { try await WorkerWatch(sides: sides).waitForWorkers() }
     }
 
     /// It asks for each workflow id, because a list may not show the new run yet, and the query may not select it.

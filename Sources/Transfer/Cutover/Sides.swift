@@ -12,6 +12,9 @@ final class Sides {
     /// Task queues whose workers an import looks for, and whose settings it copies.
     static let queueCountMax = 10_000
 
+    /// An idle worker polls again within this time, and the source delivers a message within it.
+    static let quietMicroseconds: Int64 = 70_000_000
+
     /// Ends the command before the release. The report says why.
     struct Stop: Error {}
 
@@ -24,6 +27,10 @@ final class Sides {
     var report = ImportReport()
     /// The task queues of the running runs and of their activities.
     private(set) var queues: Set<UTF8Key> = []
+    /// The last poll for activities that the source has listed.
+    var activityPollMicroseconds: Int64 = 0
+    /// A worker has acted on a run during its move.
+    var hasSeenWorker = false
     private var lastWait: (text: String, time: Nanoseconds)?
 
     init(source: TemporalSource, target: ImportTarget, context: TransferContext, query: String, isForced: Bool) throws {
@@ -34,6 +41,25 @@ final class Sides {
 
     func add(_ kind: ImportReport.Kind, _ name: ForeignName, _ message: String) {
         report.add(kind, workflowID: name.workflowID, runID: name.runID, message)
+    }
+
+    /// What the fence of a run has to wait for, if anything.
+    func work(of run: SourceRun) -> String? {
+        guard run.isRunning else { return nil }
+        let (name, now) = (run.name.text, context.environment.clock.wallMilliseconds * 1_000)
+        // The history lacks the answers to messages for as long as a workflow task is under way.
+        if run.hasTaskUnderWay { return isForced ? nil : "a workflow task of \(name)" }
+        if run.hasMessageInFlight, !isForced || now - run.lastTaskMicroseconds < Self.quietMicroseconds {
+            return "a message of \(name) to another workflow"
+        }
+        if isForced { return nil }
+        if let activity = run.startedActivity { return "activity '\(activity.activityID)' of \(name)" }
+        // No query reaches a worker that has only activities. It would take a retry that becomes due before the fence.
+        guard now - activityPollMicroseconds < Self.quietMicroseconds else { return nil }
+        let due = run.description.pendingActivities.first {
+            $0.attempt > 1 && (now - 500_000...now + 2_000_000).contains($0.scheduledTime?.clampedMicroseconds ?? 0)
+        }
+        return due.map { "the next attempt of activity '\($0.activityID)' of \(name)" }
     }
 
     /// Pauses for a moment, and tells the operator why from time to time.

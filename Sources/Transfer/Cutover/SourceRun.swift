@@ -21,6 +21,7 @@ struct SourceRun {
     private(set) var isTerminatedByParent = false
     private(set) var isCancelRequested = false
     private(set) var completedTaskCount = 0
+    private(set) var lastTaskMicroseconds: Int64 = 0
     private var taskCountAtPolicy = Int.max
     /// Its parent, children, predecessor and successor.
     private(set) var relatives: [ForeignName] = []
@@ -59,18 +60,10 @@ struct SourceRun {
     var parent: ForeignName? { start.parentWorkflowExecution }
     /// Whether a worker has acted on a cancel request of the parent close policy.
     var hasObeyedPolicy: Bool { completedTaskCount > taskCountAtPolicy }
+    var hasMessageInFlight: Bool { unansweredCount + unansweredSignalCount > 0 }
     var hasTaskUnderWay: Bool { description.pendingWorkflowTask?.state == .started }
     var startedActivity: Temporal.PendingActivityInfo? {
         description.pendingActivities.first { [.started, .cancelRequested, .pauseRequested].contains($0.state) }
-    }
-
-    /// What the fence has to wait for, if anything.
-    func work(isForced: Bool) -> String? {
-        guard isRunning else { return nil }
-        // The history lacks the answers to messages for as long as a workflow task is under way.
-        if hasTaskUnderWay { return isForced ? nil : "a workflow task of \(name.text)" }
-        if !isForced, let startedActivity { return "activity '\(startedActivity.activityID)' of \(name.text)" }
-        return unansweredCount + unansweredSignalCount > 0 ? "a message of \(name.text) to another workflow" : nil
     }
 
     /// Whether this run continues the child that `parent` waits for.
@@ -97,7 +90,8 @@ struct SourceRun {
                 parent ?? ForeignName(),
                 ForeignName(workflowID: name.workflowID, runID: started.continuedExecutionRunID),
             ]
-        case .workflowTaskCompletedEventAttributes: completedTaskCount += 1
+        case .workflowTaskCompletedEventAttributes:
+            (completedTaskCount, lastTaskMicroseconds) = (completedTaskCount + 1, time)
         case .activityTaskScheduledEventAttributes(let activity):
             activityQueues.insert(UTF8Key(activity.taskQueue?.name ?? ""))
         case .workflowExecutionCancelRequestedEventAttributes(let request):

@@ -75,7 +75,7 @@ final class Survey {
         if try sides.catalog.matches(name, RunFilter.here()) {
             return obstruct(.refused, name, FamilyMove.presentProblem)
         }
-        if let found = run.work(isForced: sides.isForced) {
+        if let found = sides.work(of: run) {
             (work, busyCount) = (found, busyCount + 1)
             try sides.catalog.set(name, isBusy: true)
         }

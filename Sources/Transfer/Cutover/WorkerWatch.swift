@@ -34,7 +34,7 @@ struct WorkerWatch {
         while true {
             var work: String?
             try await sides.each("busy = 1") { row in
-                let found = try await SourceRun.read(row.name, from: sides.source)?.work(isForced: sides.isForced)
+                let found = try await SourceRun.read(row.name, from: sides.source).flatMap(sides.work)
                 try sides.catalog.set(row.name, isBusy: found != nil)
                 work = work ?? found
             }
@@ -64,7 +64,11 @@ struct WorkerWatch {
         for type in [Temporal.TaskQueueType.workflow, .activity] {
             let request = Temporal.DescribeTaskQueueRequest(
                 namespace: sides.source.namespace, taskQueue: .init(name: queue, kind: .normal), taskQueueType: type)
-            pollers += try await sides.source.call(request, tolerating: [.invalidArgument, .notFound])?.pollers ?? []
+            let found = try await sides.source.call(request, tolerating: [.invalidArgument, .notFound])?.pollers ?? []
+            if type == .activity {
+                sides.activityPollMicroseconds = found.map(\.time).reduce(sides.activityPollMicroseconds, max)
+            }
+            pollers += found
         }
         return pollers.max { $0.time < $1.time }
     }

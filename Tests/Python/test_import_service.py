@@ -16,7 +16,7 @@ from temporalio.api.workflowservice.v1 import DescribeWorkflowExecutionResponse
 
 DAY = 86_400_000
 ENDED, HELD, PRESENT, REFUSED, RESOLVED = (
-    pb.ImportOutcome.Value(f"IMPORT_OUTCOME_{name}") for name in "ENDED HELD PRESENT REFUSED RESOLVED".split()
+    pb.ImportOutcome.Value(f"IMPORT_OUTCOME_{name}") for name in ["ENDED", "HELD", "PRESENT", "REFUSED", "RESOLVED"]
 )
 END = ("workflow_execution_terminated", {"reason": "over"})
 BEGAN = int(time.time())

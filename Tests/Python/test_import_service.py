@@ -118,6 +118,7 @@ def test_bad_and_outdated_requests_are_refused(importer):
         ("ImportRuns", {"runs": [{}] * 1001}),
         ("ImportRuns", {"runs": [{}], "upload_id": "u"}),
         ("ResolveHeldRuns", {"runs": [{"workflow_id": "order"}]}),
+        ("MarkRuns", {"runs": [{"workflow_id": "order", "run_id": "1", "stage": "HOLD_STAGE_FENCED"}]}),
         ("ListHeldRuns", {"page_token": b"-1"}),
         ("UpdateImport", {"phase": "IMPORT_PHASE_RELEASED"}),
         ("UploadRun", {"upload_id": "u", "byte_count": 1, "offset": 2**64 - 1}),

@@ -31,6 +31,10 @@ package struct ImportCalls: NamespaceService, FeatureCalls {
         workflows.add(intake)
         workflows.add(ImportFinisher(workflows))
         router.serve { (call, request: MarkRunsRequest) in
+            // A first read that was delayed may be the one that the cluster has.
+            guard !request.runs.contains(where: { $0.stage == .fenced }) else {
+                return call.fail(.invalidArgument, "only a read after the fence gives the stage FENCED: use ImportRuns")
+            }
             intake.change(request.runs, to: .held, in: request.namespaceName, for: call) {
                 .markRun(
                     epoch: request.epoch, execution: $0.execution,

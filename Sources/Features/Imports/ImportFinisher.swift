@@ -52,7 +52,15 @@ final class ImportFinisher: GroupService {
                     releases
                     ? .releaseRun(execution: row.execution, importID: id)
                     : .discardRun(execution: row.execution, importID: id)
-                group.propose(command, in: namespace.name) { [self] _ in
+                group.propose(command, in: namespace.name) { [self] result in
+                    if case .success(.refused(let rejection)) = result {
+                        group.node.log(
+                            .warning, "an import cannot release or delete a run",
+                            [
+                                "namespace": "\(namespace.name)", "run": "\(row.execution.runID)",
+                                "reason": "\(rejection)",
+                            ])
+                    }
                     leftCount -= 1
                     if leftCount == 0 { finish(journal, in: namespace, after: next, storedIndex: storedIndex) }
                 }

@@ -35,7 +35,7 @@ extension Finding {
 extension Explanation {
     /// The cause of a held run is its stage.
     var ofHold: (summary: String, remedy: String) {
-        let decide = "Decide with 'raftoral import --held release' or '--held delete'."
+        let decide = "Decide with 'raftoral import --namespace NAME --held release' or '--held delete'."
         switch group.cause {
         case "copied":
             return (
@@ -50,7 +50,7 @@ extension Explanation {
         case "exported":
             return (
                 "An export holds runs that move to another cluster.",
-                "When they run there, use 'raftoral export --finish'. If they were never imported, 'raftoral export --undo'."
+                "When they run there, use 'raftoral export --finish PATH'. If they were never imported, 'raftoral export --undo'."
             )
         case "undone":
             return ("Held runs continue on their source.", "Finish 'raftoral import --undo', which deletes them.")

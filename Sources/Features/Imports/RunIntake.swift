@@ -65,11 +65,16 @@ final class RunIntake: GroupService {
         guard let (call, runs) = take(request.runs, request.uploadID, in: request.namespace, for: call) else { return }
         let name = request.namespaceName
         workflows.read(for: call) { [self] engine in
-            let number = engine.namespaces[name]?.number
+            let (namespace, number) = (engine.namespaces[name], engine.namespaces[name]?.number)
+            let quota = namespace?.reachedQuota().flatMap { namespace?.explanation(of: $0) }.map {
+                "\($0.cause) \($0.remedy)"
+            }
             read(RunReading(runs, in: name, importID: request.importID, epoch: nil, workflows)) { [self] changes in
                 workflows.runs.scan(for: call, of: number) { database throws(StorageError) -> [ImportResult] in
                     var results = changes.map(\.result)
-                    for (index, run) in runs.enumerated() { try results[index].check(run, in: number, database) }
+                    for (index, run) in runs.enumerated() {
+                        try results[index].check(run, in: number, quota: quota, database)
+                    }
                     return results
                 } completion: {
                     call.respond(ImportRunsResponse(results: $0))
@@ -85,7 +90,8 @@ final class RunIntake: GroupService {
             guard let journal = namespace.record.journal, journal.epoch == request.epoch else {
                 return call.fail(
                     .failedPrecondition,
-                    "this command does not run the import into '\(namespace.name)': another one may have taken it over")
+                    "this command does not run the import into '\(namespace.name)': "
+                        + "let the one that has taken it over finish, or repeat this one")
             }
             let reading = RunReading(runs, in: namespace.name, importID: journal.id, epoch: request.epoch, workflows)
             read(reading) { [self] in propose($0, in: namespace.name, for: call) }

@@ -60,7 +60,10 @@ struct RunReading: Sendable {
 
 extension ImportResult {
     /// Adds what `apply` would find among the runs that the cluster has.
-    mutating func check(_ run: TransferredRun, in namespace: Namespace.Number?, _ database: StateDatabase)
+    /// - Parameter quota: why the namespace takes no further running run.
+    mutating func check(
+        _ run: TransferredRun, in namespace: Namespace.Number?, quota: String?, _ database: StateDatabase
+    )
         throws(StorageError)
     {
         guard outcome != .refused else { return }
@@ -77,6 +80,8 @@ extension ImportResult {
             if !same.isOwn {
                 self = .init(refusing: "another workflow of the cluster has this run id: delete that one")
             }
+        } else if outcome == .held, let quota {
+            self = .init(refusing: quota)
         } else if outcome == .held {
             let live = try database.first(
                 """

@@ -39,8 +39,8 @@ package final class ImportTarget: NamespaceClient {
                 return answer
             case .failure(let status):
                 failureCount += 1
-                // A wrong address is reported at once.
-                let isUnknown = !hasAnswered && status.cause != .other && failureCount > 1
+                // A wrong address is reported within a second.
+                let isUnknown = !hasAnswered && status.cause != .other && failureCount > 3
                 guard [.unavailable, .deadlineExceeded, .resourceExhausted].contains(status.code), !isUnknown,
                     clock.now - began < .milliseconds(Self.retryMillisecondsMax)
                 else { throw TransferFailure(status.message, code: status.code) }

@@ -8,7 +8,7 @@ import RaftoralClientCommands
 struct Invocation {
     /// Meant for one command. Left in a file or a shell, they would delete data or drop later requests.
     private static let oneTimeFlags: Set = [
-        "force", "yes", "move", "finish", "request-id", "retention", "export", "old-cluster-is-down", "held",
+        "force", "yes", "move", "finish", "request-id", "retention", "export", "old-cluster-is-down", "held", "undo",
     ]
     /// They may be repeated, and a comma can be part of one value.
     private static let freeTextFlags: Set = ["cron", "data", "id", "weight"]

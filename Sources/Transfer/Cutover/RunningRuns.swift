@@ -17,7 +17,7 @@ struct RunningRuns {
         let pending = "state IN ('mentioned', 'running', 'saved', 'ended')"
         var (lagCount, moveCount) = (0, 0)
         while true {
-            let lags = try await sides.listSource(since: since)
+            let lags = try await sides.catalog.count(RunFilter.open) > 0 ? false : sides.listSource(since: since)
             if try sides.catalog.count(pending) == 0 {
                 lagCount += 1
                 guard lags, lagCount < Self.laggingListCountMax else { break }

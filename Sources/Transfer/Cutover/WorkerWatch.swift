@@ -25,7 +25,8 @@ struct WorkerWatch {
             }
             guard let worker = workers.compactMap({ $0 }).first else { return }
             await sides.wait(
-                "the source's workers to stop, such as \(worker). Switch the clients and workers to the cluster now.")
+                "the source's workers to stop, such as \(worker). Switch the clients and workers to the cluster now."
+                    + (sides.query.isEmpty ? "" : " If workflows that stay need this worker, use --force."))
         }
     }
 

@@ -299,7 +299,7 @@ def test_undo_takes_back_what_the_fence_of_a_parent_has_done_to_its_children(mov
 
     def hook(call):
         if call.method == "TerminateWorkflowExecution" and call.request.workflow_execution.workflow_id != "parent":
-            call.fail(Code.INTERNAL)
+            call.fail(Code.DATA_LOSS)
 
     with Proxy(move.source, hook) as proxy:
         move.source = proxy.address

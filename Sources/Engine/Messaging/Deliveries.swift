@@ -217,5 +217,5 @@ package struct Deliveries {
 
 extension ParentClosed {
     /// The reason of the child's termination, as Temporal's server writes it.
-    static let reason = "by parent close policy"
+    package static let reason = "by parent close policy"
 }

@@ -34,6 +34,7 @@ final class Sides {
     private var lastWait: (text: String, time: Nanoseconds)?
 
     init(source: TemporalSource, target: ImportTarget, context: TransferContext, query: String, isForced: Bool) throws {
+        source.requireAuthority = { try await target.update() }
         (self.source, self.target, self.context) = (source, target, context)
         (self.query, self.isForced) = (query, isForced)
         catalog = try RunCatalog()

@@ -164,7 +164,11 @@ package struct NamespaceSettings {
         found += try await deployments.differences(on: target)
         for schedule in schedules where !isFromFile {
             let copy = try await SourceSchedule.read(schedule.id, on: target)
-            if copy?.isWaiting != false { found.append("schedule '\(schedule.id)' has not moved: repeat the import") }
+            if copy?.isWaiting != false {
+                found.append(
+                    "schedule '\(schedule.id)' has not moved: repeat the import, or delete it here if the source has deleted it"
+                )
+            }
         }
         return found
     }

@@ -15,7 +15,9 @@ extension TemporalSource {
 extension NamespaceClient {
     /// Such as "1.32.0". It is empty if the server does not tell.
     package func serverVersion() async throws -> String {
-        try await call(Temporal.GetSystemInfoRequest(), tolerating: [.unimplemented, .permissionDenied])?.serverVersion
+        try await call(
+            Temporal.GetSystemInfoRequest(), tolerating: [.unimplemented, .permissionDenied, .unauthenticated])?
+            .serverVersion
             ?? ""
     }
 

@@ -14,6 +14,8 @@ package final class TemporalSource: NamespaceClient {
     private var pace: CallPace
     private var hasAnswered = false
     private var hasWarned = false
+    /// Throws if the import may no longer change the source. A call may wait for minutes, in which an operator undoes the import.
+    var requireAuthority: () async throws -> Void = {}
 
     /// One answer of the server from which an import reads.
     static let answerByteCountMax = 64 << 20
@@ -51,11 +53,16 @@ package final class TemporalSource: NamespaceClient {
 
     package func call(_ path: String, _ request: [UInt8]) async throws -> [UInt8] {
         let clock = context.environment.clock
+        let method = path.split(separator: "/").last ?? ""
+        let isChange = method == "TerminateWorkflowExecution" || method == "PatchSchedule"
+        // Temporal gives these calls far lower limits of their own, which must not slow the fence down.
+        let hasOwnLimit = method.hasPrefix("List") || method.hasPrefix("Count") || method.hasPrefix("DescribeWorker")
         var deadline: Nanoseconds?
         var backoff = Nanoseconds.milliseconds(50)
         while true {
             let wait = pace.reserve(at: clock.now)
             if wait > 0 { await context.pause(wait) }
+            if isChange, deadline != nil || wait > .seconds(1) { try await requireAuthority() }
             let status: GRPCStatus
             do throws(GRPCStatus) {
                 let answer = try await client.call(path, RawMessage(request), RawMessage.self, timeout: timeout)
@@ -67,8 +74,8 @@ package final class TemporalSource: NamespaceClient {
             }
             let end = deadline ?? clock.now + .seconds(Self.retrySecondsMax)
             deadline = end
-            guard isRepeated(path, after: status), clock.now < end else { throw failure(status, of: path) }
-            if status.code == .resourceExhausted { pace.throttled(at: clock.now) }
+            guard isRepeated(path, after: status), clock.now < end else { throw failure(status, of: method) }
+            if status.code == .resourceExhausted, !hasOwnLimit { pace.throttled(at: clock.now) }
             if !hasWarned {
                 context.reporter.warn("the source \(address) answers '\(status)': slowing down and trying again")
             }
@@ -96,12 +103,12 @@ package final class TemporalSource: NamespaceClient {
         // Temporal does not recognize a repeated reset.
         case _ where path == Temporal.ResetWorkflowExecutionRequest.methodPath: false
         // A source that has never answered is a mistake in the flags, which is reported at once.
-        case .unavailable, .deadlineExceeded, .aborted, .cancelled, .unknown: hasAnswered
+        case .unavailable, .deadlineExceeded, .aborted, .cancelled, .unknown, .internalError: hasAnswered
         default: false
         }
     }
 
-    private func failure(_ status: GRPCStatus, of path: String) -> TransferFailure {
+    private func failure(_ status: GRPCStatus, of method: Substring) -> TransferFailure {
         let advice =
             switch status.code {
             case .unavailable where !hasAnswered:
@@ -113,7 +120,6 @@ package final class TemporalSource: NamespaceClient {
             case .unavailable, .deadlineExceeded: "Repeat the command when the source answers again."
             default: ""
             }
-        let method = path.split(separator: "/").last ?? ""
         return TransferFailure(
             "the source \(name) failed \(method): \(status)" + (advice.isEmpty ? "" : "\n  • \(advice)"),
             // Callers take NOT_FOUND to mean that one run is gone.

@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralEngineMessages
 import RaftoralMessages
 import RaftoralOperatorMessages
 import RaftoralProtobuf
@@ -29,7 +30,7 @@ struct FencedRun {
     }
 
     var importID: String? { termination.flatMap { ImportFence.importID(of: $0) } }
-    var isEndedByParent: Bool { termination?.reason == "by parent close policy" }
+    var isEndedByParent: Bool { termination?.reason == ParentClosed.reason }
 
     /// Returns whether the close policy of that run has asked this one to cancel itself.
     mutating func dropCancelRequest(of parentRunID: String) -> Bool {
@@ -75,6 +76,17 @@ struct FencedRun {
             }
         }
         if resetID == nil { try await repeatSignals() }
+        // A reset carries neither of these over.
+        let cut = events.indices.filter { events[$0].eventID > resetID ?? 0 }
+        if cut.contains(where: { events[$0].eventType == .activityTaskCompleted }) {
+            doubt("an activity has completed after the last point to which the run can be reset: it runs again")
+        }
+        if cut.contains(where: { $0 < fenceIndex && events[$0].eventType == .workflowExecutionCancelRequested }) {
+            try await source.call(
+                Temporal.RequestCancelWorkflowExecutionRequest(
+                    namespace: source.namespace, workflowExecution: .init(workflowID: execution.workflowID),
+                    identity: TemporalSource.identity, requestID: execution.runID), tolerating: [.notFound])
+        }
         return nil
     }
 

@@ -65,6 +65,9 @@ package final class ImportUndo {
 
     /// Each pass takes one generation: a child that ended before its parent runs again would never be reported to it.
     private func resumeRuns(on source: TemporalSource) async throws {
+        // An import that still runs may be about to terminate a saved run. It checks its epoch if it needs more than 3 s for that.
+        let saved = try await target.call(ListHeldRunsRequest(namespace: target.namespace, stage: .saved))
+        if !saved.runs.isEmpty || !saved.nextPageToken.isEmpty { await context.pause(.seconds(5)) }
         var (hasWaiting, isStuck) = (true, false)
         while hasWaiting {
             let countBefore = doneCount

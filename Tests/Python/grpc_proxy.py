@@ -34,11 +34,11 @@ class ProxiedCall:
         """The server gets what a hook changes in it."""
         return self.types[0].FromString(self.data)
 
-    def begin(self, channel=None):
+    def begin(self, channel=None, within=3600):
         """Sends the call on, and returns the future of the response's bytes."""
         data = self.request.SerializeToString() if "request" in vars(self) else self.data
         stub = (channel or self.channel).unary_unary(self.path)
-        future = stub.future(data, timeout=min(self.context.time_remaining(), 3600), metadata=list(self.metadata.items()))
+        future = stub.future(data, timeout=min(self.context.time_remaining(), within), metadata=list(self.metadata.items()))
         if not self.context.add_callback(future.cancel):
             future.cancel()
         return future

@@ -94,7 +94,7 @@ def test_recipes(processes):
 
 
 def test_workflows_are_found_on_two_servers(processes):
-    """The program of docs/temporal/temporal.md, while one order is on the old server and one on the new cluster."""
+    """The program of docs/temporal/moving.md, while one order is on the old server and one on the new cluster."""
     old = processes.node("--bootstrap", "--data-dir", "old").wait_until_running()
     new = processes.node("--bootstrap", "--data-dir", "new").wait_until_running()
     for node in (old, new):

@@ -42,14 +42,41 @@ final class ImportOrderTests: XCTestCase {
         XCTAssertEqual(group.engine.namespaces.standard.record.journal?.notes.map(\.key), ["a", "b"])
     }
 
-    private func arrival(_ run: Temporal.WorkflowExecution, _ status: Temporal.WorkflowExecutionStatus, at time: Int64)
+    func test_aParentStopsFollowingRunsThatContinueEachOther() throws {
+        let group = try makeGroup(seed: 1)
+        group.apply(.beginImport(id: "i"))
+        for (id, next) in [("a", "b"), ("b", "a")] {
+            let run = Temporal.WorkflowExecution(workflowID: "c", runID: id)
+            group.apply(
+                arrival(run, .continuedAsNew, at: 1) {
+                    $1.attributes = .workflowExecutionContinuedAsNew(newExecutionRunID: next)
+                })
+        }
+        let parent = Temporal.WorkflowExecution(workflowID: "p", runID: "p")
+        let search = Adoption(
+            child: .init(execution: .init(workflowID: "c", runID: "a")), runID: "a", importedCount: 9_990)
+        group.apply(arrival(parent, .running, at: 1) { state, _ in state.outbox = [.init(content: .adoption(search))] })
+        group.apply(.markRun(epoch: 1, execution: parent, stage: .fenced))
+        group.apply(.updateImport(epoch: 1, phase: .releasing))
+        group.apply(.releaseRun(execution: parent, importID: "i"))
+        let run = try XCTUnwrap(group.newest("p"))
+        XCTAssertEqual(run.outbox.messages.count, 1)
+        for _ in 0..<10 { group.apply(.advance(run: run.id.index)) }
+        XCTAssertEqual(run.outbox.messages.count, 0)
+    }
+
+    private func arrival(
+        _ run: Temporal.WorkflowExecution, _ status: Temporal.WorkflowExecutionStatus, at time: Int64,
+        _ change: (inout ExecutionState, inout Temporal.HistoryEvent) -> Void = { _, _ in }
+    )
         -> ExecutionCommand
     {
-        let state = ExecutionState(
+        var state = ExecutionState(
             runID: run.runID, request: .init(workflowID: run.workflowID), status: status, startedMilliseconds: time,
             closedMilliseconds: status == .running ? 0 : time + 1)
         var history: [UInt8] = []
-        let event = Temporal.HistoryEvent(eventID: 1, eventTime: .init(milliseconds: time + 1))
+        var event = Temporal.HistoryEvent(eventID: 1, eventTime: .init(milliseconds: time + 1))
+        change(&state, &event)
         history.appendField(HistoryField.events, event.encoded())
         return ExecutionCommand.importing(
             state, history: history, description: [], stage: .saved, epoch: 1, pieceID: "", byteCountMax: 1 << 20)[0]

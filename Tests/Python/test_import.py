@@ -137,6 +137,31 @@ def test_one_run_that_cannot_come_prevents_every_termination(move):
         assert FENCE not in proxy.methods
 
 
+def test_a_quota_that_the_move_would_exceed_is_an_obstacle(move):
+    assert move.processes.launch("namespace", "create", move.namespace, "--max-running", "1", "-a", move.target).wait() == 0
+    for name in ("order", "other"):
+        move.there(name).start()
+    move.until_listed(2)
+    assert problems(move.report("--yes", code=1)) == [("setting", "")]
+    assert status(move.there()) == status(move.there("other")) == "running"
+
+
+def test_a_report_names_1000_problems_and_counts_the_rest(move):
+    def invent(call):
+        if call.method != "ListWorkflowExecutions" or call.request.query or FENCE not in proxy.methods:
+            return None
+        page = call.forward()
+        for number in range(1001):
+            page.executions.add(execution={"workflow_id": "late", "run_id": str(number)}, status=2)
+        return page
+
+    move.there().start()
+    move.until_listed(1)
+    with proxied(move, invent) as proxy:
+        report = move.report("--yes", code=1)
+    assert (problems(report), report["problem_count"]) == ([("missing", "late")] * 1000, 1001)
+
+
 def test_a_refused_second_read_is_kept_and_stops_before_the_release(move):
     move.there().start()
     move.until_listed(1)

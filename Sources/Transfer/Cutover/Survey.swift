@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
 import RaftoralTemporalMessages
 
@@ -45,10 +46,24 @@ final class Survey {
             1 / Double(max(1, sides.source.callsPerSecond)))
         let calls = Double(try catalog.count(RunFilter.open)) * Self.callsPerMove
         sides.report.pauseSeconds = calls == 0 ? 0 : Self.fixedSeconds + Int(calls * secondsPerCall)
+        try await checkQuota()
         if checksEndedRuns, busyCount > 0 {
             sides.report.warn(
                 "the import will wait for work that is under way, such as \(work) (runs with such work: \(busyCount))")
         }
+    }
+
+    private func checkQuota() async throws {
+        let usage = try await sides.target.call(
+            GetNamespaceUsageRequest(namespace: sides.target.namespace), tolerating: [.notFound])
+        let count = Int64(try sides.catalog.count(RunFilter.state(.running)))
+        guard let usage, let quota = usage.limits[NamespaceLimit.running.rawValue], quota > 0,
+            count > max(0, quota - usage.runningCount)
+        else { return }
+        obstruct(
+            .setting, ForeignName(),
+            "\(count) more running workflows exceed the quota of \(quota): raise it by 'raftoral namespace update --max-running'"
+        )
     }
 
     private func check(_ name: ForeignName) async throws {

@@ -11347,7 +11347,7 @@ const ProtobufCMessageDescriptor raftoral__engine__child_end__descriptor =
   (ProtobufCMessageInit) raftoral__engine__child_end__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__adoption__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__adoption__field_descriptors[3] =
 {
   {
     "child",
@@ -11373,15 +11373,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__adoption__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "imported_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Adoption, imported_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__adoption__field_indices_by_name[] = {
   0,   /* field[0] = child */
+  2,   /* field[2] = imported_count */
   1,   /* field[1] = run_id */
 };
 static const ProtobufCIntRange raftoral__engine__adoption__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__adoption__descriptor =
 {
@@ -11391,7 +11404,7 @@ const ProtobufCMessageDescriptor raftoral__engine__adoption__descriptor =
   "Raftoral__Engine__Adoption",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Adoption),
-  2,
+  3,
   raftoral__engine__adoption__field_descriptors,
   raftoral__engine__adoption__field_indices_by_name,
   1,  raftoral__engine__adoption__number_ranges,

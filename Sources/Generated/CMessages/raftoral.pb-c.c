@@ -9462,7 +9462,7 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__search_at
   (ProtobufCMessageInit) raftoral__describe_workflow_response__search_attributes_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__field_descriptors[14] =
 {
   {
     "summary",
@@ -9620,6 +9620,18 @@ static const ProtobufCFieldDescriptor raftoral__describe_workflow_response__fiel
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_exported",
+    200,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__DescribeWorkflowResponse, is_exported),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__describe_workflow_response__field_indices_by_name[] = {
   7,   /* field[7] = cancel_log_index */
@@ -9628,6 +9640,7 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   3,   /* field[3] = failure */
   11,   /* field[11] = further_arguments */
   1,   /* field[1] = input */
+  13,   /* field[13] = is_exported */
   9,   /* field[9] = memo */
   12,   /* field[12] = next_idempotency_key */
   2,   /* field[2] = result */
@@ -9636,11 +9649,12 @@ static const unsigned raftoral__describe_workflow_response__field_indices_by_nam
   5,   /* field[5] = traceparent */
   6,   /* field[6] = tracestate */
 };
-static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__describe_workflow_response__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 130, 11 },
-  { 0, 13 }
+  { 200, 13 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descriptor =
 {
@@ -9650,10 +9664,10 @@ const ProtobufCMessageDescriptor raftoral__describe_workflow_response__descripto
   "Raftoral__DescribeWorkflowResponse",
   "raftoral",
   sizeof(Raftoral__DescribeWorkflowResponse),
-  13,
+  14,
   raftoral__describe_workflow_response__field_descriptors,
   raftoral__describe_workflow_response__field_indices_by_name,
-  2,  raftoral__describe_workflow_response__number_ranges,
+  3,  raftoral__describe_workflow_response__number_ranges,
   (ProtobufCMessageInit) raftoral__describe_workflow_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -3879,10 +3879,13 @@ public struct Adoption: ComparedByEncoding {
     public var child: PendingChild
     /// The last run of the child that is known.
     public var runID: String
+    /// Of the imported runs that the search has passed.
+    public var importedCount: Int32
 
-    public init(child: PendingChild, runID: String = "") {
+    public init(child: PendingChild, runID: String = "", importedCount: Int32 = 0) {
         self.child = child
         self.runID = runID
+        self.importedCount = importedCount
     }
 }
 
@@ -3902,10 +3905,12 @@ extension Adoption: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             child: try FieldReader.messageOrBlank(raw.pointee.child),
-            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.Adoption.run_id"))
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.engine.Adoption.run_id"),
+            importedCount: raw.pointee.imported_count)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.importedCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.importedCount)) }
         if !self.runID.isEmpty { writer.text(2, self.runID) }
         do { let mark = writer.count; self.child.write(to: &writer); writer.header(1, since: mark) }
     }

@@ -2291,8 +2291,10 @@ public struct DescribeWorkflowResponse: WireMessage {
     public var furtherArguments: [Payload]
     /// Of a Swift run that has not completed: that of the first position without a record.
     public var nextIdempotencyKey: String
+    /// Only cold storage has the run.
+    public var isExported: Bool
 
-    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "") {
+    public init(summary: WorkflowSummary, input: Payload? = nil, result: Payload? = nil, failure: String = "", checkpoints: [CheckpointSummary] = [], trace: TraceContext? = nil, cancelLogIndex: LogIndex = 0, cancelReason: String = "", memo: [String: Payload] = [:], searchAttributes: [String: Payload] = [:], furtherArguments: [Payload] = [], nextIdempotencyKey: String = "", isExported: Bool = false) {
         self.summary = summary
         self.input = input
         self.result = result
@@ -2305,6 +2307,7 @@ public struct DescribeWorkflowResponse: WireMessage {
         self.searchAttributes = searchAttributes
         self.furtherArguments = furtherArguments
         self.nextIdempotencyKey = nextIdempotencyKey
+        self.isExported = isExported
     }
 }
 
@@ -2334,10 +2337,12 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             memo: try FieldReader.map(raw.pointee.n_memo, raw.pointee.memo) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.memo"), try FieldReader.messageOrBlank(entry.pointee.value)) },
             searchAttributes: try FieldReader.map(raw.pointee.n_search_attributes, raw.pointee.search_attributes) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.DescribeWorkflowResponse.search_attributes"), try FieldReader.messageOrBlank(entry.pointee.value)) },
             furtherArguments: try FieldReader.list(raw.pointee.n_further_arguments, raw.pointee.further_arguments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.DescribeWorkflowResponse.further_arguments") },
-            nextIdempotencyKey: try FieldReader.text(raw.pointee.next_idempotency_key, "raftoral.DescribeWorkflowResponse.next_idempotency_key"))
+            nextIdempotencyKey: try FieldReader.text(raw.pointee.next_idempotency_key, "raftoral.DescribeWorkflowResponse.next_idempotency_key"),
+            isExported: raw.pointee.is_exported != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.isExported { writer.varint(200, self.isExported ? 1 : 0) }
         if !self.nextIdempotencyKey.isEmpty { writer.text(131, self.nextIdempotencyKey) }
         for element in self.furtherArguments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(130, since: mark) } }
         if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(11, since: entry) } }

@@ -2251,10 +2251,14 @@ struct  Raftoral__Engine__Adoption
    * the last run of the child that is known
    */
   char *run_id;
+  /*
+   * of the imported runs that the search has passed
+   */
+  int32_t imported_count;
 };
 #define RAFTORAL__ENGINE__ADOPTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__adoption__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string }
+    , NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raftoral__Engine__ParentClosed

@@ -76,21 +76,22 @@ struct DeploymentSettings {
         async throws
     {
         let (name, routes, identity) = (deployment.name, deployment.routes, TemporalSource.identity)
-        func ramp(_ build: String, _ percentage: Float) async throws {
-            try await target.call(
-                Temporal.SetWorkerDeploymentRampingVersionRequest(
-                    namespace: target.namespace, deploymentName: name, buildID: build, percentage: percentage,
-                    identity: identity, ignoreMissingTaskQueues: true))
+        func ramp(_ build: String, _ percentage: Float) -> Temporal.SetWorkerDeploymentRampingVersionRequest {
+            .init(
+                namespace: target.namespace, deploymentName: name, buildID: build, percentage: percentage,
+                identity: identity, ignoreMissingTaskQueues: true)
         }
         // Only a version that was once active shows whether it has drained. A ramp of 0 % sends it no task.
         for version in versions where isFirst && [.draining, .drained].contains(version.status) {
-            if let named = version.deploymentVersion, named.deploymentName == name { try await ramp(named.buildID, 0) }
+            if let named = version.deploymentVersion, named.deploymentName == name {
+                try await target.call(ramp(named.buildID, 0))
+            }
         }
         try await target.call(
             Temporal.SetWorkerDeploymentCurrentVersionRequest(
                 namespace: target.namespace, deploymentName: name, buildID: routes.current, identity: identity,
                 ignoreMissingTaskQueues: true))
-        try await ramp(routes.ramping, routes.percentage)
+        try await target.call(ramp(routes.ramping, routes.percentage))
         var request = Temporal.SetWorkerDeploymentManagerRequest(
             namespace: target.namespace, deploymentName: name, identity: identity)
         request.newManagerIdentity = .managerIdentity(deployment.managerIdentity)

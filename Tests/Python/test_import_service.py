@@ -8,6 +8,7 @@ import uuid
 import pytest
 import transfer_pb2 as pb
 import transfer_pb2_grpc as rpc
+from google.protobuf.json_format import MessageToDict
 from grpc import StatusCode
 from nodes import PATIENCE, failure, free_port, leader_and_followers, wait_for
 from temporal_player import LONG, Player, payloads
@@ -19,6 +20,7 @@ ENDED, HELD, PRESENT, REFUSED, RESOLVED = (
     pb.ImportOutcome.Value(f"IMPORT_OUTCOME_{name}") for name in ["ENDED", "HELD", "PRESENT", "REFUSED", "RESOLVED"]
 )
 END = ("workflow_execution_terminated", {"reason": "over"})
+LARGE_SIGNAL = ("workflow_execution_signaled", {"signal_name": "go", "input": payloads("x" * 1_500_000)})
 BEGAN = int(time.time())
 
 
@@ -131,8 +133,7 @@ def test_bad_and_outdated_requests_are_refused(importer):
 
 
 def test_a_large_run_comes_in_pieces_and_alone(importer):
-    signal = ("workflow_execution_signaled", {"signal_name": "go", "input": payloads("x" * 1_500_000)})
-    run = made_run("order", *[signal] * 6)
+    run = made_run("order", *[LARGE_SIGNAL] * 6)
     whole, size = run.SerializeToString(), 3 << 20
 
     def piece(offset):
@@ -150,6 +151,24 @@ def test_a_large_run_comes_in_pieces_and_alone(importer):
         page = player.call("GetWorkflowExecutionHistory", execution=player.execution, next_page_token=token)
         events, token = [*events, *page.history.events], page.next_page_token
     assert History(events=events).SerializeToString() == run.history
+
+
+def test_the_command_sends_a_large_run_in_pieces(processes, importer, tmp_path):
+    history = History.FromString(made_run("order", *[LARGE_SIGNAL] * 3, END).history)
+    run_id = history.events[0].workflow_execution_started_event_attributes.first_execution_run_id
+    (tmp_path / "runs.jsonl").write_text(json.dumps({"workflowId": "order", "runId": run_id, "history": MessageToDict(history)}) + "\n")
+    command = processes.launch("import", "--from", "runs.jsonl", "--namespace", "default", "--address", importer.node.address)
+    assert command.wait() == 0, command.out.text + command.err.text
+    assert Player(importer.node.channel, "order").describe().workflow_execution_info.history_size_bytes == history.ByteSize()
+
+
+def test_an_abandoned_upload_gives_its_room_back(importer):
+    importer.call("UploadRun", upload_id="abandoned", byte_count=112 << 20)
+    request = pb.UploadRunRequest(namespace=importer.namespace, upload_id="next", byte_count=1, content=b"\xff")
+    upload = rpc.ImportServiceStub(importer.node.channel).UploadRun
+    assert failure(lambda: upload(request)).code() == StatusCode.RESOURCE_EXHAUSTED
+    wait_for("room", lambda: upload.future(request).code() == StatusCode.OK)
+    assert importer.code("ImportRuns", upload_id="next") == StatusCode.INVALID_ARGUMENT
 
 
 def test_reads_are_unavailable_while_the_source_may_know_better(importer):

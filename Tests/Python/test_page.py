@@ -15,6 +15,7 @@ from playwright.sync_api import expect
 from quota_tenant import Tenant
 from temporal_player import Player, command, payloads
 from temporalio.client import WorkflowHistory
+from test_import_service import Importer, made_run
 
 HERE = pathlib.Path(__file__).parent
 MARKUP = "<img src=x onerror=alert(1)><b>"
@@ -96,6 +97,17 @@ def test_the_overview_shows_the_usage_and_a_reached_quota(tab, node, processes):
     tab.shows("1 of 1 running", "of 2 GiB stored", "at most 500 calls a second", "has reached its quota")
     tab.page.goto("about:blank")
     tenant.command("delete", "--yes")
+
+
+def test_the_overview_shows_an_unfinished_import_and_a_run_its_hold(tab, node):
+    importer = Importer(node)
+    importer.call("ImportRuns", runs=[made_run("order", stage="SAVED")])
+    tab.open("overview", ns=importer.namespace)
+    tab.shows("1 import is unfinished", "deadline in 3 days", "may still be live on the source")
+    tab.open("run", ns=importer.namespace, id="order")
+    tab.shows("may still be live on the source")
+    tab.page.goto("about:blank")
+    importer.player().call("DeleteNamespace")
 
 
 # MARK: - A run

@@ -104,7 +104,7 @@ final class RunIntake: GroupService {
         command: (HeldRun) -> ExecutionCommand
     ) {
         let isNamed = runs.allSatisfy {
-            Validation.name($0.workflowID, "Id") == nil && Validation.name($0.runID, "Id") == nil
+            [$0.workflowID, $0.runID].allSatisfy { !$0.isEmpty && Validation.name($0, "Id") == nil }
         }
         guard call.accept(unless: isNamed ? nil : "each run needs a valid workflow_id and run_id"),
             let call = admit(call, byteCounts: runs.map(\.problem.utf8.count))

@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralEngineMessages
 import RaftoralEngineTrace
 import RaftoralMessages
+import RaftoralModel
 import RaftoralOperatorMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages

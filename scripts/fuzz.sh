@@ -26,6 +26,9 @@ fuzz() {
         bound=(-max_total_time="${SECONDS_EACH:-60}")
     elif [[ $target == *-token ]]; then
         bound=(-runs="$((RUNS_EACH / 100))" -seed="${SEED:-1}")
+    elif [ "$target" = histories ]; then
+        # An accepted history passes through about 15 entries.
+        bound=(-runs="$((RUNS_EACH / 20))" -seed="${SEED:-1}")
     else
         bound=(-runs="$RUNS_EACH" -seed="${SEED:-1}")
     fi

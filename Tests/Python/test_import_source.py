@@ -306,9 +306,30 @@ def test_undo_takes_back_what_the_fence_of_a_parent_has_done_to_its_children(mov
         move.run(*GO, code=1)
         children[0].history("workflow_execution_terminated")
         children[1].history("workflow_execution_cancel_requested")
-        assert move.report("--undo", "--yes")["running"] == 3
+        report = move.report("--undo", "--yes")
+    assert report["running"] == 3 and "'parent' is reset, so it cannot signal" in report["warnings"][0]
+    signal = {"execution": children[0].execution, "signal_name": "go", "child_workflow_only": True}
+    parent.complete(parent.task(), command("signal_external_workflow_execution", **signal))
+    parent.history("signal_external_workflow_execution_failed")
     children[2].signal()
     check_family(parent, children)
+
+
+def test_undo_resumes_runs_that_wait_for_their_retry(move):
+    parent, child, alone = (move.there(name) for name in ("parent", "child", "alone"))
+    retry = {"retry_policy": {"initial_interval": {"seconds": 3600}}}
+    fail = command("fail_workflow_execution", failure={"message": "no"})
+    parent.run(command("start_child_workflow_execution", **child.start_request(**retry)))
+    child.complete(child.task(), fail)
+    child.signal()
+    alone.run(fail, **retry)
+    move.until_listed(5)
+    stop_before_the_release(move)
+    assert move.report("--undo", "--yes")["running"] == 3
+    assert status(alone) == RUNNING and events(alone, "workflow_execution_started")[0].continued_failure.message == "no"
+    assert len(events(child, "workflow_execution_signaled")) == 1
+    child.complete(child.task(), finish("done"))
+    parent.history("child_workflow_execution_completed")
 
 
 def test_undo_keeps_the_copy_of_a_run_that_the_source_cannot_resume(move, tmp_path):

@@ -11,7 +11,8 @@ package final class ImportUndo {
     package static let caveats =
         "Until the runs are released here, --undo resumes them on the source by resets. A reset gives a run a new run id, "
         + "and may repeat an attempt of an activity, even its only one. It may repeat the last workflow task, whose timers "
-        + "then start again."
+        + "then start again. A parent still gets the results of its open children, but Temporal refuses its signals and "
+        + "cancellations to them, and ignores its close policies."
 
     private let source: TemporalSource?
     private let target: ImportTarget
@@ -134,6 +135,9 @@ package final class ImportUndo {
             }
         } else if held.stage != .saved, run.importID != nil || run.isEndedByParent {
             problem = "another import has fenced it"
+        }
+        if let fencedParent, !keptRunIDs.contains(fencedParent) {
+            report.warn("workflow '\(held.parentWorkflowID)' is reset, so it cannot signal or cancel its open children")
         }
         var marked = held
         (marked.stage, marked.problem) = (.undone, "")

@@ -257,6 +257,29 @@ def test_children_that_end_continue_or_start_at_the_fence_survive_a_kill(move):
     wait_for("both results arrive", lambda: kinds(move.here()).count("child_workflow_execution_completed") == 2)
 
 
+@pytest.mark.parametrize("is_reset", [False, True])
+def test_a_parent_keeps_its_many_children(move, is_reset):
+    # From 10 children on, a workflow of Temporal's own applies the parent close policies. It skips those of a reset parent.
+    there, names = move.there(), [f"child-{number}" for number in range(10)]
+    base = there.run(*(child(name, POLICIES[number % 2]) for number, name in enumerate(names)))
+    wait_for("all children start", lambda: kinds(there).count("child_workflow_execution_started") == 10)
+    there.complete(there.task())
+    run = there.execution | {"run_id": base.run_id}
+    if is_reset:
+        there.call("ResetWorkflowExecution", workflow_execution=run, workflow_task_finish_event_id=len(kinds(there)))
+    move.until_listed(11 + is_reset)
+    with proxied(move) as proxy:
+        assert kill(move, proxy, is_fence)
+        if not is_reset:
+            move.there(names[0]).history("workflow_execution_terminated")
+            move.there(names[1]).history("workflow_execution_cancel_requested")
+        assert move.report("--yes")["running"] == 11
+    for name in names:
+        assert "workflow_execution_cancel_requested" not in kinds(move.here(name))
+        finish(move.here(name))
+    wait_for("all results arrive", lambda: kinds(move.here()).count("child_workflow_execution_completed") == 10)
+
+
 def test_a_run_that_somebody_else_terminates_stays_terminated_with_its_policies(move):
     move.there().run(*(child(policy, policy) for policy in POLICIES))
     move.until_listed(4)

@@ -17,7 +17,9 @@ struct RunningRuns {
         let pending = "state IN ('mentioned', 'running', 'saved', 'ended')"
         var (lagCount, moveCount) = (0, 0)
         while true {
-            let lags = try await sides.catalog.count(RunFilter.open) > 0 ? false : sides.listSource(since: since)
+            // A command that takes up the fences has just listed, and the workers had stopped before that.
+            let isResuming = try sides.catalog.count(RunFilter.state(.saved)) > 0
+            let lags = isResuming ? false : try await sides.listSource(since: since)
             if try sides.catalog.count(pending) == 0 {
                 lagCount += 1
                 guard lags, lagCount < Self.laggingListCountMax else { break }

@@ -15,9 +15,13 @@ final class Survey {
     private(set) var obstacleCount = 0
     private let checksEndedRuns: Bool
     private var (runCount, busyCount) = (0, 0)
+    private let beganMicroseconds: Int64
     private var work = ""
 
-    init(_ sides: Sides, checksEndedRuns: Bool) { (self.sides, self.checksEndedRuns) = (sides, checksEndedRuns) }
+    init(_ sides: Sides, checksEndedRuns: Bool) {
+        (self.sides, self.checksEndedRuns) = (sides, checksEndedRuns)
+        beganMicroseconds = sides.context.environment.clock.wallMilliseconds * 1_000
+    }
 
     func run() async throws {
         let (catalog, clock) = (sides.catalog, sides.context.environment.clock)
@@ -37,7 +41,7 @@ final class Survey {
                     if row.state == .ended, checksEndedRuns { sides.add(.refused, row.name, "\(error)") }
                 }
                 runCount += 1
-                sides.context.reporter.progress("Checking runs", done: runCount, of: max(total, runCount))
+                sides.context.reporter.progress("Checking runs", done: runCount, of: runCount <= total ? total : nil)
                 return true
             }
         }
@@ -71,7 +75,12 @@ final class Survey {
             try await sides.describe(name)
             return
         }
-        try sides.include(run)
+        // Workflows may continue as new faster than the survey could follow them.
+        if run.description.info.startTime?.clampedMicroseconds ?? 0 > beganMicroseconds {
+            try sides.catalog.note(run.description.info)
+        } else {
+            try sides.include(run)
+        }
         guard let state = try sides.catalog.state(of: name), state == .running || state == .ended else { return }
         if try sides.hasReappeared(name, closedMicroseconds: run.closedMicroseconds) {
             return try sides.leaveReappeared(name)

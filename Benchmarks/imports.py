@@ -60,7 +60,8 @@ def measure(folder: pathlib.Path, scale: float) -> bool:
     rows = {}
     with Node(PROGRAM, folder / "source", "--bootstrap") as node:
         for count, file in files.items():
-            Grown(grow, node, "ended", half, "-a", 1, "-o", count - half)
+            # The payloads are about as small as those of the workflows whose rate is measured.
+            Grown(grow, node, "ended", half, "-a", 1, "-b", 16, "-o", count - half)
             rows["export", count] = transfer(node, count, "export", "--out", file)
     with Node(PROGRAM, folder / "peer", "--bootstrap") as node:
         rate = load(build_load(folder), node.address, [node.process.pid], max(1, 15 * scale), 1)["rate"]

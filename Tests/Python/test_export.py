@@ -7,6 +7,8 @@ import sqlite3
 import uuid
 from contextlib import closing
 
+import export_pb2
+import export_pb2_grpc
 import grpc
 import pytest
 from google.protobuf import json_format
@@ -219,12 +221,13 @@ def test_backups_of_all_releases(old, backup, tmp_path, monkeypatch):
     (tmp_path / "work").mkdir()
     monkeypatch.setenv("TMPDIR", str(tmp_path / "work"))
     copy = shutil.copy(backup, tmp_path)
-    report = old.take(copy, "--from-namespace", "default")
+    # Release 0.1.0 had only Swift workflows, without histories.
+    is_first = backup.parent.name == "8b00aee"
+    report = old.take(copy, "--from-namespace", "default", code=int(is_first))
     assert "Swift workflows" in str(report["warnings"])
     assert (tmp_path / backup.name).read_bytes() == backup.read_bytes() and not any((tmp_path / "work").iterdir())
-    with closing(sqlite3.connect(copy)) as database:
-        # Release 0.1.0 had only Swift workflows, without histories.
-        if database.execute("SELECT 1 FROM sqlite_schema WHERE name = 'executions'").fetchone():
+    if not is_first:
+        with closing(sqlite3.connect(copy)) as database:
             ended = {run for (run,) in database.execute("SELECT run_id FROM executions WHERE status != 'Running'")}
             assert ended == {line["runId"] for line in old.lines("--query", "ExecutionStatus != 'Running'")}
             assert report["held"] > 0
@@ -246,6 +249,7 @@ def test_damaged_files_are_refused_with_their_cause(old, new, tmp_path):
     for name in "ab":
         old[name].run(END)
     first, a, b, last = old.run("export", "--out", "-")[0].encode().splitlines(keepends=True)
+    assert "an --out that can be written" in old.run("export", "--out", "none/runs.jsonl", code=1)[1]
     new.create()
     for content, cause in [
         (first + a + b, "lacks its last line"),
@@ -256,7 +260,7 @@ def test_damaged_files_are_refused_with_their_cause(old, new, tmp_path):
         (b"", "is empty"),
         (b"\x1f\x8b\x08", "compressed"),
         (b"[" + a + b"]", "out of the array"),
-        (b"SQLite format 3\0" + bytes(5000), "cannot import from the backup"),
+        (b"SQLite format 3\0" + bytes(5000), "Copy it again"),
         (b'{"historyFile": "../runs.jsonl"}', "must be the name of a file"),
         (a.replace(b'"eventId":"2"', b'"eventId":"7"'), "event"),
     ]:
@@ -277,4 +281,24 @@ def test_a_run_whose_heartbeats_exceed_a_page_is_not_held(old):
     for _ in "ab":
         player.call("RecordActivityTaskHeartbeat", task_token=player.activity_task().task_token, details=payloads("x" * 1_600_000))
     assert "exceed 3145728 bytes" in old.run("export", "--move", "--force", "--out", "move.jsonl", code=1)[1]
+    assert not old.holds("order")
+
+
+def test_a_page_token_reads_no_run_of_another_namespace(old):
+    old["order"].start(input=payloads("x" * 800_000))
+    read = export_pb2_grpc.ExportServiceStub(old.node.channel).ExportRuns
+    first = read(export_pb2.ExportRunsRequest(namespace=old.namespace))
+    assert first.is_cut
+    for namespace, count in ((old.namespace, 1), ("default", 0)):
+        assert len(read(export_pb2.ExportRunsRequest(namespace=namespace, page_token=first.next_page_token)).runs) == count
+
+
+def test_a_family_with_a_running_swift_workflow_stays(old):
+    old.run("workflow", "start", "--type", "fibonacci", "--input", '{"n": 1}', "--id", "swift", "--wait")
+    queue = old["swift"].describe().execution_config.task_queue
+    child = {"workflow_type": {"name": "fibonacci"}, "input": payloads({"n": 1}), "cron_schedule": "0 0 29 2 *"}
+    old["order"].run(command("start_child_workflow_execution", workflow_id="child", task_queue=queue, **child))
+    old["order"].history(having="child_workflow_execution_started")
+    assert old.json("export", "--out", "all.jsonl") == {"running": 1, "ended": 1, "swift": 1, "problems": 0}
+    assert "its family cannot leave" in old.run("export", "--move", "--out", "move.jsonl", code=1)[1]
     assert not old.holds("order")

@@ -2,6 +2,7 @@ import ArgumentParser
 import Glibc
 import RaftoralBase
 import RaftoralReactor
+import RaftoralStorage
 import RaftoralTransfer
 
 package struct ExportCommand: ClientCommand {
@@ -47,7 +48,12 @@ package struct ExportCommand: ClientCommand {
             let export = RunExport(
                 from: client.target(namespace: namespace.name, context), query: query, context: context)
             if let out {
-                try await export.write(isMove: move, isForced: force) { try writer(out, client.environment.disk) }
+                do {
+                    try await export.write(isMove: move, isForced: force) { try writer(out, client.environment.disk) }
+                } catch StorageError.disk(let error), StorageError.noSpace(let error) {
+                    throw TransferFailure(
+                        "\(error)\n  • The export is incomplete: repeat it with an --out that can be written.")
+                }
             } else {
                 let purpose =
                     finish != nil

@@ -63,7 +63,7 @@ struct ExportManifest: Sendable {
             switch name {
             case "format":
                 let found = String(decoding: try reader.number(), as: UTF8.self)
-                guard Int(found) == Self.format else {
+                guard Double(found) == Double(Self.format) else {
                     throw TransferFailure(
                         "the export has format \(shortened(found)), and this program reads format \(Self.format): upgrade it"
                     )
@@ -72,7 +72,8 @@ struct ExportManifest: Sendable {
             case "namespace": namespace = try reader.text()
             case "query": query = try reader.text()
             case "move": isMove = try reader.boolean()
-            case "runs": runCount = Int(String(decoding: try reader.number(), as: UTF8.self))
+            case "runs":
+                runCount = Double(String(decoding: try reader.number(), as: UTF8.self)).flatMap { Int(exactly: $0) }
             default:
                 let start = reader.offset
                 try reader.skipValue()

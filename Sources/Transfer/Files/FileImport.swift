@@ -118,6 +118,7 @@ package final class FileImport {
             for run in batch.omitted { report.add(.refused, workflowID: run.workflowID, runID: run.runID, run.problem) }
             swiftCount += Int(batch.swiftCount)
             seenCount += batch.runs.count + batch.omitted.count
+            guard seenCount > 0 else { continue }
             context.reporter.progress(
                 "Reading runs", done: seenCount, of: selection.workflowID.isEmpty ? supply.manifest?.runCount : nil)
         }

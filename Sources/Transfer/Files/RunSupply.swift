@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralMessages
+import RaftoralStorage
 import RaftoralTransport
 
 /// Opens the backup at a path, and returns what answers `ExportRuns` from it. Both block.
@@ -66,8 +67,15 @@ final class RunSupply: @unchecked Sendable {
     {
         func explained<Value>(_ body: () throws -> Value) throws -> Value {
             do { return try body() } catch {
+                // The description of a `StorageError` advises the operator of a node.
+                let reason: String =
+                    switch error as? StorageError {
+                    case .damaged(_, _, let reason)?: "\(reason). Copy it again, or take another one"
+                    case .disk(let error)?, .noSpace(let error)?: "\(error)"
+                    default: (error as? GRPCStatus)?.message ?? "\(error)"
+                    }
                 throw TransferFailure(
-                    "cannot import from the backup \(selection.path): \((error as? GRPCStatus)?.message ?? "\(error)")")
+                    "cannot import from the backup \(selection.path): \(reason)")
             }
         }
         let read = try explained { try open(selection.path) }

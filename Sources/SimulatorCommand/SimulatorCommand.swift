@@ -48,6 +48,9 @@ struct SimulatorCommand: ParsableCommand {
     @Flag(help: "Play only the scenario in which ended runs expire.")
     var onlyRetention = false
 
+    @Flag(help: "Play only the scenario in which runs are exported and imported.")
+    var onlyMoves = false
+
     @Flag(
         inversion: .prefixedNo,
         help: "Whether the nodes write an archive. (default: in a quarter of the seeds; another quarter has a failover)"
@@ -139,6 +142,7 @@ struct SimulatorCommand: ParsableCommand {
         }
         if onlyScenarios { options.playOnly(ScenarioKind.ordinary) }
         if onlyRetention { options.playOnly([.retention]) }
+        if onlyMoves { options.playOnly([.move]) }
         let kinds = faults.split(separator: ",").compactMap { Fault.Kind(rawValue: String($0)) }
         if !kinds.isEmpty { options.weights = Dictionary(uniqueKeysWithValues: Set(kinds).map { ($0, 1) }) }
         if events { options.traceSink = { say($0) } }
@@ -179,6 +183,7 @@ struct SimulatorCommand: ParsableCommand {
         if onlyWorkers { flags.append("--only-workers") }
         if onlyScenarios { flags.append("--only-scenarios") }
         if onlyRetention { flags.append("--only-retention") }
+        if onlyMoves { flags.append("--only-moves") }
         if onlyFailovers { flags.append("--only-failovers") }
         if equalNodes { flags.append("--equal-nodes") }
         if let archive { flags.append(archive ? "--archive" : "--no-archive") }

@@ -63,8 +63,12 @@ final class Script {
         guard let source else { throw ScriptError("no line has begun with 'there'") }
         let number = { (name: String) in given.first { $0.name == name }.flatMap { Int($0.word) } ?? 1 << 20 }
         var terms = given.filter { !["events", "pieces"].contains($0.name) }
+        let command: ExecutionCommand = try message([
+            Term(name: "import_run", terms: terms + Term.list("workflow_id=w"))
+        ])
+        guard case .importRun(let asked) = command else { return [] }
         let commands = try source.engine.export(
-            source.transcript.run(named: name).index, as: message(terms), eventCount: number("events"),
+            source.transcript.run(named: name).index, as: asked, eventCount: number("events"),
             pieceByteCount: number("pieces"))
         return commands.flatMap { transcript.lines(for: engine.apply($0, nextContext(&terms), offers: [])) }
     }

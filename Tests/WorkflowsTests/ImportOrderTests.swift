@@ -58,11 +58,11 @@ final class ImportOrderTests: XCTestCase {
         group.apply(arrival(parent, .running, at: 1) { state, _ in state.outbox = [.init(content: .adoption(search))] })
         group.apply(.markRun(epoch: 1, execution: parent, stage: .fenced))
         group.apply(.updateImport(epoch: 1, phase: .releasing))
-        group.apply(.releaseRun(execution: parent, importID: "i"))
+        XCTAssertEqual(group.apply(.releaseRun(execution: parent, importID: "i")), .done)
         let run = try XCTUnwrap(group.newest("p"))
         XCTAssertEqual(run.outbox.messages.count, 1)
         for _ in 0..<10 { group.apply(.advance(run: run.id.index)) }
-        XCTAssertEqual(run.outbox.messages.count, 0)
+        XCTAssertEqual(group.newest("p")?.outbox.messages, [])
     }
 
     private func arrival(

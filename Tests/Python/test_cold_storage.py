@@ -140,6 +140,28 @@ def test_no_run_is_deleted_while_the_folder_is_away(loaded, cold, processes):
     wait_for("the problem ends", lambda: loaded.metric("raftoral_node_problems") == 0)
 
 
+def test_calls_wait_for_a_hanging_folder_within_bounds(loaded, cold):
+    loaded.command(*EXPORT)
+    os.mkfifo(cold / "pipe")
+    (cold / "pipe").replace(next(cold.glob("markers/*/*")))
+    calls = [loaded.player.begin("DescribeWorkflowExecution", execution={"workflow_id": "never"}) for _ in range(70)]
+    refusals = [call.outcome() for call in calls]
+    assert {refusal.code for refusal in refusals} == {UNAVAILABLE}
+    assert sum("has not answered within" in refusal.message for refusal in refusals) == 64
+    loaded.player.run(FINISH)
+
+
+def test_a_history_that_json_cannot_express_is_exported_too(loaded, cold):
+    player = loaded.player
+    delay = {"next_retry_delay": {"seconds": 1, "nanos": -1}}
+    player.run(command("fail_workflow_execution", failure={"cause": {"application_failure_info": delay}}))
+    before = player.history().history
+    loaded.command(*EXPORT)
+    wait_until_exported(player)
+    assert ["history" in line for line in lines(cold)] == [False]
+    assert player.history().history == before
+
+
 def test_imported_runs_are_exported_although_the_export_has_passed_their_time(loaded, cold):
     first, second = (Player(loaded.node.channel, name, name) for name in ("first", "second"))
     for player in (first, second):

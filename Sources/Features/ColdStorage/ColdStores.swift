@@ -88,7 +88,7 @@ package final class ColdStores: GroupService, ExportedRuns {
         // A marker is written once. A second one would make an empty folder pass for the one that has the runs.
         guard cold.marker.isEmpty else { return place.writer.store.check(cold, completion: end) }
         let name = record.name.prefix(40).map { $0.isASCII && ($0.isLetter || $0.isNumber) ? $0 : "-" }
-        cold.folder = "\(String(name))-\(record.number == 0 ? node.clusterID : record.id)"
+        cold.folder = "\(String(name))-\(record.id.isEmpty ? node.clusterID : record.id)"
         cold.marker = "markers/\(cold.folder)/\(node.makeRunID())"
         place.writer.store.create(cold.marker, []) { result in
             if case .failure(let error) = result { return end("\(error)") }

@@ -45,7 +45,7 @@ struct SimulatorCommand: ParsableCommand {
     @Flag(help: "Run only the scenarios that check the liveness of Temporal workflows, without pauses.")
     var onlyScenarios = false
 
-    @Flag(help: "Play only the scenario in which ended runs expire.")
+    @Flag(help: "Play only the scenarios in which ended runs expire.")
     var onlyRetention = false
 
     @Flag(help: "Play only the scenario in which runs are exported and imported.")
@@ -141,7 +141,7 @@ struct SimulatorCommand: ParsableCommand {
             options.profile?.scenarios = ScenarioKind.ordinary
         }
         if onlyScenarios { options.playOnly(ScenarioKind.ordinary) }
-        if onlyRetention { options.playOnly([.retention]) }
+        if onlyRetention { options.playOnly([.retention, .coldStorage]) }
         if onlyMoves { options.playOnly([.move]) }
         let kinds = faults.split(separator: ",").compactMap { Fault.Kind(rawValue: String($0)) }
         if !kinds.isEmpty { options.weights = Dictionary(uniqueKeysWithValues: Set(kinds).map { ($0, 1) }) }

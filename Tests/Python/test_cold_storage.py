@@ -1,16 +1,20 @@
 """Ended runs go to a folder or a bucket before retention deletes them, and are still found."""
 
+import http.server
 import json
 import os
 import shutil
+import struct
+import threading
 import time
 
 import grpc
 import pytest
 from many_runs import LoadedNode
 from nodes import leader_and_followers, wait_for, wait_for_voters
-from object_stores import FaultyProxy, Moto, with_variables
+from object_stores import REGION, FaultyProxy, Moto, with_variables
 from temporal_player import Player, command, payloads
+from test_store_damage import PAGE, crc32c
 
 FINISH = command("complete_workflow_execution", result=payloads("done"))
 EXPORT = ("namespace", "update", "default", "--retention", "1s", "--export", "on")
@@ -140,21 +144,57 @@ def test_no_run_is_deleted_while_the_folder_is_away(loaded, cold, processes):
     wait_for("the problem ends", lambda: loaded.metric("raftoral_node_problems") == 0)
 
 
-def test_calls_wait_for_a_hanging_folder_within_bounds(loaded, cold):
-    loaded.command(*EXPORT)
-    os.mkfifo(cold / "pipe")
-    (cold / "pipe").replace(next(cold.glob("markers/*/*")))
-    calls = [loaded.player.begin("DescribeWorkflowExecution", execution={"workflow_id": "never"}) for _ in range(70)]
-    refusals = [call.outcome() for call in calls]
+class SilentLists(http.server.BaseHTTPRequestHandler):
+    """A bucket that has every object, and never answers a list."""
+
+    def do_GET(self):
+        if "?" in self.path:
+            self.rfile.read()
+        else:
+            self.wfile.write(b"HTTP/1.0 200 OK\r\nContent-Length: 0\r\n\r\n")
+
+    def do_PUT(self):
+        self.do_GET()
+
+
+def test_calls_wait_for_a_silent_store_within_bounds(processes):
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), SilentLists) as server:
+        server.socket.listen(128)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        variables = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{server.server_port}", "AWS_REGION": REGION}
+        variables |= {"AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "test"}
+        flags = ("--bootstrap", "--min-retention", "1s", "--cold-storage", "s3://silent")
+        player = Player(processes.node(*flags, prefix=with_variables(variables)).wait_until_running().channel, "never")
+        player.until(lambda _: True, "UpdateNamespace", config=SETTINGS)
+        calls = [player.begin("DescribeWorkflowExecution", execution=player.execution) for _ in range(70)]
+        refusals = [call.outcome() for call in calls]
+        server.shutdown()
     assert {refusal.code for refusal in refusals} == {UNAVAILABLE}
     assert sum("has not answered within" in refusal.message for refusal in refusals) == 64
-    loaded.player.run(FINISH)
+
+
+def restore(loaded):
+    processes = loaded.processes
+    loaded.node.end()
+    shutil.rmtree(processes.directory / "data")
+    loaded.command("restore", "--from", "backup", "--data-dir", "data")
+    loaded.node = processes.node(*loaded.flags, port=loaded.node.port).wait_until_running()
+    loaded.player.channel = loaded.node.channel
 
 
 def test_a_history_that_json_cannot_express_is_exported_too(loaded, cold):
     player = loaded.player
-    delay = {"next_retry_delay": {"seconds": 1, "nanos": -1}}
-    player.run(command("fail_workflow_execution", failure={"cause": {"application_failure_info": delay}}))
+    delay = {"next_retry_delay": {"nanos": 999_999_999}}
+    player.run(command("fail_workflow_execution", failure={"application_failure_info": delay}))
+    loaded.command("backup", "--out", "backup")
+    # No request may have more nanoseconds than a second.
+    backup, changed = cold.with_name("backup"), bytes.fromhex("ff93ebdc04")
+    content = bytearray(backup.read_bytes().replace(bytes.fromhex("ff93ebdc03"), changed))
+    for start in range(0, len(content), PAGE):
+        if changed in (page := content[start : start + PAGE - 8]):
+            struct.pack_into("<Q", content, start + len(page), crc32c(struct.pack("<Q", start) + page))
+    backup.write_bytes(content)
+    restore(loaded)
     before = player.history().history
     loaded.command(*EXPORT)
     wait_until_exported(player)
@@ -176,17 +216,14 @@ def test_imported_runs_are_exported_although_the_export_has_passed_their_time(lo
     assert copy.describe().workflow_execution_info.close_time == first.describe().workflow_execution_info.close_time
 
 
-def test_a_run_that_ends_again_after_a_restore_replaces_nothing(loaded, cold, processes):
+def test_a_run_that_ends_again_after_a_restore_replaces_nothing(loaded, cold):
     player = loaded.player
     loaded.command(*EXPORT)
     player.start()
     loaded.command("backup", "--out", "backup")
     player.call("TerminateWorkflowExecution", workflow_execution=player.execution)
     wait_until_exported(player)
-    loaded.node.end()
-    shutil.rmtree(processes.directory / "data")
-    assert processes.run("restore", "--from", "backup", "--data-dir", "data", "--address", loaded.node.address)[0] == 0
-    player.channel = processes.node(*loaded.flags, port=loaded.node.port).wait_until_running().channel
+    restore(loaded)
     player.complete(player.task(), FINISH)
     wait_until_exported(player)
     assert player.history().history.events[-1].HasField("workflow_execution_completed_event_attributes")

@@ -24,7 +24,7 @@ dist simulate simulate-speed: UNOPTIMIZED =
 # These folders are compiled last, mostly one after the other. A cluster to try things does not wait for their optimization,
 # unless `make build` has done it.
 LAST_FOLDERS = Generated/TemporalMessages Generated/EngineMessages Cluster Engine Workflows Features Legacy Web Archive ObjectStores \
-	Audit Node Raftoral CommandLine
+	Audit Transfer Node Raftoral CommandLine
 TRIAL_BUILD = $(MAKE) --no-print-directory program UNOPTIMIZED='$(UNOPTIMIZED) $(if $(wildcard .build/optimized),,$(LAST_FOLDERS))'
 SWIFT_BUILD = env RAFTORAL_UNOPTIMIZED='$(if $(filter release,$(CONFIGURATION)),$(UNOPTIMIZED))' \
 	scripts/swift-build.sh -c $(CONFIGURATION) $(if $(filter release,$(CONFIGURATION)),$(RELEASE))

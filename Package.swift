@@ -42,7 +42,7 @@ let imports: KeyValuePairs = [
     "Tracing": "Runtime swift-distributed-tracing",
     "Lifecycle": "Raftoral ServiceLifecycle",
     "Transfer":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine DequeModule Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Access ClusterClient ProtoJSON Engine Glibc",
     "ClientCommands":
         "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Engine Reactor Transfer ArgumentParser FoundationEssentials Glibc",
     "CommandLine":

@@ -7,7 +7,7 @@ extension TemporalSource {
     /// The identity of the fence, and of every other change that an import makes.
     package static let identity = "raftoral-import"
     /// A history that an import reads from its source.
-    static let historyByteCountMax = 64 << 20
+    static let sourceHistoryByteCountMax = 64 << 20
     /// The pages of a history that an import reads from its source.
     static let historyPageCountMax = 100_000
 }
@@ -55,12 +55,12 @@ extension NamespaceClient {
         for _ in 0..<TemporalSource.historyPageCountMax {
             guard let page = try await call(request, tolerating: [.notFound]) else { return nil }
             history += page.history
-            guard history.count <= TemporalSource.historyByteCountMax else { break }
+            guard history.count <= TemporalSource.sourceHistoryByteCountMax else { break }
             if page.nextPageToken.isEmpty { return history }
             request.nextPageToken = page.nextPageToken
         }
         throw TransferFailure(
-            "the history of run \(runID) of workflow '\(workflowID)' has more than \(TemporalSource.historyByteCountMax) bytes "
+            "the history of run \(runID) of workflow '\(workflowID)' has more than \(TemporalSource.sourceHistoryByteCountMax) bytes "
                 + "or \(TemporalSource.historyPageCountMax) pages: leave it out with --query", code: .outOfRange)
     }
 

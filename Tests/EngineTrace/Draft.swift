@@ -108,6 +108,10 @@ final class Draft {
         }
         let key = field.number << 3
         switch (field.type, Double(word)) {
+        case (PROTOBUF_C_TYPE_BYTES, _) where word.hasPrefix("0x"):
+            let digits = word.dropFirst(2).compactMap(\.hexDigitValue).map { UInt8($0) }
+            let bytes: [UInt8] = stride(from: 1, to: digits.count, by: 2).map { digits[$0 - 1] * 16 + digits[$0] }
+            return Self.delimited(bytes, field)
         case (PROTOBUF_C_TYPE_STRING, _), (PROTOBUF_C_TYPE_BYTES, _): return Self.delimited(Array(word.utf8), field)
         case (PROTOBUF_C_TYPE_DOUBLE, let number?):
             return Self.varint(key | 1) + withUnsafeBytes(of: number.bitPattern.littleEndian) { Array($0) }

@@ -59,8 +59,8 @@ class Switchboard:
 
     def is_step(self, call):
         if call.method in CLIENT_STEPS:
-            # A scenario may keep a workflow task open until its client has made further calls.
-            return not self.tasks and getattr(call.request, "reason", "") != "scenario over"
+            # A scenario may keep a workflow task open until its client has made further calls. Its cleanup is no step.
+            return not self.tasks and b"scenario over" not in call.data
         return call.method.startswith(("RespondWorkflowTask", "RespondActivityTask"))
 
     def step(self):

@@ -95,8 +95,8 @@ class Faults:
         if "ImportService" not in call.path:
             return None
         with self.lock:
-            due = self.due(self.labels(call)) if call.context.is_active() and self.command.is_running else []
-            if not due:
+            due = self.due(self.labels(call))
+            if not due or not call.context.is_active() or not self.command.is_running:
                 return None
             leader, _ = leader_and_followers(self.nodes)
             if early := [kill for kill in due if kill[1] == "before"]:

@@ -75,8 +75,8 @@ def begin_workflows(move, workers):
         sdk = ("python", "go")[number % 2]
         name = f"{sdk}-{kind}-{number}"
         kinds[name] = kind
-        # The move takes about as long as these starts. So some become due before their fence, some while held, and some later.
-        seconds = int((time.monotonic() - began + 10) * chance.uniform(0.6, 2))
+        # The move takes somewhat longer than these starts. So some become due before the fence, some while held, some later.
+        seconds = int((time.monotonic() - began + 25) * chance.uniform(0.6, 2.5))
         move.there(name).start(
             workflow_type={"name": "Moved"}, task_queue={"name": sdk}, workflow_task_timeout={"seconds": 10},
             input={"payloads": [payload(kind), payload(seconds), payload(1 + number % 3)]},
@@ -132,7 +132,7 @@ def test_running_workflows_move_while_the_command_and_the_leader_are_killed(proc
     move = Move(processes, source, nodes[0].address, "default")
     old = Workers(processes, "source", lambda _: source)
     kinds = begin_workflows(move, old)
-    longest_timer = 2 * (time.monotonic() - began + 10)
+    longest_timer = 2.5 * (time.monotonic() - began + 25)
     names = [*kinds, *(f"{name}-child" for name, kind in kinds.items() if kind == "parent")]
     move.until_listed(RUNS, "ExecutionStatus='Running'")
     old.stop()
@@ -162,7 +162,7 @@ def test_running_workflows_move_while_the_command_and_the_leader_are_killed(proc
     lost = [(name, step) for name, step in steps if step in ("first-2", "last-2")]
     say(f"none of {len(steps)} attempts ran twice; {len(lost)} activities with one attempt timed out")
     # Only the last kill meets attempts, and a timeout of many would hide that the import loses them.
-    assert len(lost) <= 20 + RUNS // 100, lost
+    assert len(lost) <= min(RUNS // 10, 100), lost
 
     replayers = Workers(processes, "replay", lambda sdk: sdk)
     replayers.wait()

@@ -39,6 +39,9 @@ class Switchboard:
         self.workflow_ids, self.page_tokens, self.attempt_counts = set(), set(), collections.Counter()
 
     def __call__(self, call):
+        # A worker that starts gives up if this call has to wait for long.
+        if call.method == "DescribeNamespace" and not self.has_moved:
+            return None
         if call.method == "PollWorkflowTaskQueue" and self.task_count == self.task_count_max:
             call.request.task_queue.name += "-empty"
         with self.changed:

@@ -26,7 +26,7 @@ from temporalio.worker import PollerBehaviorSimpleMaximum, Worker
 HANDFUL = "activity_heartbeat_details,child_result,update_accepted,uuid_and_random"
 PATTERNS = os.environ.get("RAFTORAL_IMPORT_SCENARIOS", HANDFUL).split(",")
 POINT_COUNT = int(os.environ.get("RAFTORAL_IMPORT_POINTS", "1"))
-CONCURRENT_PLAYS = 20
+CONCURRENT_PLAYS = 16
 CANNOT_PAUSE = dict.fromkeys(("connection", "health", "result_of_missing_workflow"), "it starts no workflow")
 # This one reads the clock. The scenario could not end if it were wrong, because the policy's interval is stretched.
 TIMED = "sooner_than_policy"
@@ -70,6 +70,12 @@ def load_scenarios(folder):
     return module
 
 
+def be_patient(service):
+    """The call after which a namespace moves is answered after the move, and the SDK would wait only 30 s."""
+    call = service._rpc_call
+    service._rpc_call = lambda *words, timeout, **rest: call(*words, timeout=timeout or timedelta(seconds=PATIENCE), **rest)
+
+
 def spread(points):
     return sorted({points[(2 * part + 1) * len(points) // (2 * POINT_COUNT)] for part in range(POINT_COUNT)})
 
@@ -102,7 +108,11 @@ class Trial:
             board = Switchboard(move, point, TASK_COUNTS_MAX.get(name))
             with Proxy(move.source, board) as proxy:
                 client = await Client.connect(proxy.address, namespace=move.namespace, runtime=self.runtime)
-                seen, problem = await self.scenarios.perform(name, client, client, proxy.address, PATIENCE)
+                be_patient(client.service_client)
+                try:
+                    seen, problem = await self.scenarios.perform(name, client, client, proxy.address, PATIENCE)
+                except asyncio.CancelledError:
+                    seen, problem = None, "its worker has failed"
                 while board.is_closed:
                     await asyncio.sleep(0.1)
             move.close()
@@ -134,6 +144,8 @@ class Trial:
         for point, (outcome, board) in zip(points, await asyncio.gather(*(self.play(name, p) for p in points)), strict=True):
             if board.report:
                 running[point] = board.report["running"]
+            elif not board.has_moved:
+                print(f"{name} has ended before step {point} this time")
             for key in (recorded.keys() | outcome.keys()) - {TIMED} if outcome is not None else ():
                 # An older server words some errors differently, and either side may have given this answer.
                 if key not in outcome or outcome[key] not in (recorded.get(key), unmoved.get(key)):

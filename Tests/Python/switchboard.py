@@ -11,6 +11,7 @@ import traceback
 import grpc
 from nodes import PATIENCE
 from temporal_player import Refusal
+from temporalio.api.enums.v1 import PendingActivityState
 
 CLIENT_STEPS = {f"{verb}WorkflowExecution" for verb in ("Start", "SignalWithStart", "Signal", "RequestCancel", "Terminate")}
 TASK_ANSWERS = {"RespondWorkflowTaskCompleted", "RespondWorkflowTaskFailed", "RespondQueryTaskCompleted"}
@@ -33,6 +34,7 @@ class Switchboard:
         self.move, self.point, self.task_count_max = move, point, task_count_max
         self.step_count, self.task_count, self.report, self.problems = 0, 0, None, []
         self.is_closed = self.is_importing = self.has_moved = False
+        self.source_attempt_count = 0
         self.changed = threading.Condition()
         # What is under way on the source.
         self.calls, self.waits, self.tasks, self.attempts = set(), set(), set(), set()
@@ -146,6 +148,7 @@ class Switchboard:
             self.changed.wait_for(lambda: not self.calls and not self.tasks, TASK_SECONDS)
             self.is_importing = True
             self.changed.wait_for(lambda: not self.calls)
+            self.source_attempt_count = len(self.attempt_counts)
         try:
             for waiting in self.waits:
                 waiting.cancel()
@@ -157,11 +160,26 @@ class Switchboard:
             self.is_closed, self.is_importing, self.has_moved = False, False, True
             self.changed.notify_all()
 
-    def until_listed(self):
+    def descriptions(self):
         player = self.move.there()
         found = [player.attempt("DescribeWorkflowExecution", execution={"workflow_id": name}) for name in list(self.workflow_ids)]
-        runs = {one.workflow_execution_info.execution.run_id for one in found if not isinstance(one, Refusal)}
-        player.until(lambda page: runs <= {run.execution.run_id for run in page.executions}, "ListWorkflowExecutions")
+        return [one for one in found if not isinstance(one, Refusal)]
+
+    def until_listed(self):
+        runs = {found.workflow_execution_info.execution.run_id for found in self.descriptions()}
+        self.move.there().until(lambda page: runs <= {run.execution.run_id for run in page.executions}, "ListWorkflowExecutions")
+
+    def source_has_lost_task(self):
+        """A busy development server may record that a task has started, and give it to no worker."""
+        for found in self.descriptions():
+            run = found.workflow_execution_info.execution
+            started = [one for one in found.pending_activities if one.state == PendingActivityState.PENDING_ACTIVITY_STATE_STARTED]
+            if any((run.run_id, one.activity_id, one.attempt) not in self.attempt_counts for one in started):
+                return True
+            events = self.move.there(run.workflow_id).history().history.events
+            if any(event.workflow_task_timed_out_event_attributes.started_event_id for event in events):
+                return True
+        return False
 
 
 def ask_for_no_task(call):

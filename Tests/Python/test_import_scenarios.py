@@ -27,6 +27,7 @@ HANDFUL = "activity_heartbeat_details,child_result,update_accepted,uuid_and_rand
 PATTERNS = os.environ.get("RAFTORAL_IMPORT_SCENARIOS", HANDFUL).split(",")
 POINT_COUNT = int(os.environ.get("RAFTORAL_IMPORT_POINTS", "1"))
 CONCURRENT_PLAYS = 16
+PLAY_COUNT_MAX = 3
 CANNOT_PAUSE = dict.fromkeys(("connection", "health", "result_of_missing_workflow"), "it starts no workflow")
 # This one reads the clock. The scenario could not end if it were wrong, because the policy's interval is stretched.
 TIMED = "sooner_than_policy"
@@ -39,16 +40,21 @@ def obstacle(name, point, version):
     """Why a scenario cannot be moved after that step."""
     if (name, point) == ("history_long_poll", 2):
         return "its client holds a page token of the source"
+    if (name, point) == ("timeout_schedule_to_close", 2):
+        return "the length of the pause would decide whether the activity starts before its timeout"
+    if (name, point) == ("query_no_worker", 2):
+        return "its error depends on whether the server has seen a worker, and the target may not have"
     if (name, point) == ("signal_request_id", 2) and version < (1, 32):
         return "this server records no request ids of signals, so the repeated signal would act twice"
     return None
 
 
 def stretched(seconds):
-    """The durations of workflows and activities must outlast a move. Those of 2 s and more are never meant to expire."""
+    """Durations must outlast a move. Within workflows and activities, those of 2 s and more are never meant to expire."""
     if not workflow.in_workflow() and not activity.in_activity():
-        return seconds
-    return seconds * (60 if seconds >= 2 else 4 if seconds >= 1 else 1)
+        # Only the timeouts of workflows are that long.
+        return seconds * (10 if seconds >= 2 else 1)
+    return seconds * (60 if seconds >= 2 else 8 if seconds >= 1 else 1)
 
 
 def load_scenarios(folder):
@@ -93,18 +99,18 @@ class Trial:
         self.runtime = Runtime(telemetry=TelemetryConfig(logging=None), worker_heartbeat_interval=None)
         self.slots, self.problems, self.move_count = asyncio.Semaphore(CONCURRENT_PLAYS), [], 0
 
-    def prepare(self, name, point):
-        move = Move(self.processes, *self.sides, f"{name}-{point or 0}").register()
+    def prepare(self, name, point, number):
+        move = Move(self.processes, *self.sides, f"{name}-{point or 0}-{number}").register()
         if name in WITH_ATTRIBUTES:
             kinds = {"KeyA": "INDEXED_VALUE_TYPE_KEYWORD", "NumA": "INDEXED_VALUE_TYPE_INT"}
             move.there().call("AddSearchAttributes", search_attributes=kinds)
             move.until_listed(0, "KeyA='a' AND NumA=1")
         return move
 
-    async def play(self, name, point=None):
+    async def play(self, name, point=None, number=1):
         """The outcome, and the switchboard that has seen the calls."""
         async with self.slots:
-            move = await asyncio.to_thread(self.prepare, name, point)
+            move = await asyncio.to_thread(self.prepare, name, point, number)
             board = Switchboard(move, point, TASK_COUNTS_MAX.get(name))
             with Proxy(move.source, board) as proxy:
                 client = await Client.connect(proxy.address, namespace=move.namespace, runtime=self.runtime)
@@ -115,7 +121,11 @@ class Trial:
                     seen, problem = None, "its worker has failed"
                 while board.is_closed:
                     await asyncio.sleep(0.1)
+            is_spoiled = await asyncio.to_thread(board.source_has_lost_task)
             move.close()
+        if is_spoiled and number < PLAY_COUNT_MAX:
+            print(f"{name} is played again, because the source has lost a task")
+            return await self.play(name, point, number + 1)
         for text in filter(None, [*board.problems, problem]):
             self.fail(name, point, text)
         return seen and seen["outcome"], board
@@ -147,6 +157,11 @@ class Trial:
             elif not board.has_moved:
                 print(f"{name} has ended before step {point} this time")
             for key in (recorded.keys() | outcome.keys()) - {TIMED} if outcome is not None else ():
+                if (name, key) == ("async_completion_by_token", "a_second_time") and board.source_attempt_count:
+                    # A token of the source never gets NOT_FOUND, after which its holder would drop the result.
+                    if "complete it by id" not in str(outcome[key]):
+                        self.fail(name, point, f"the used token of the source got {outcome[key]}")
+                    continue
                 # An older server words some errors differently, and either side may have given this answer.
                 if key not in outcome or outcome[key] not in (recorded.get(key), unmoved.get(key)):
                     self.fail(name, point, f"{key} is {outcome.get(key)} instead of {recorded.get(key)}")

@@ -34,7 +34,7 @@ class Switchboard:
         self.move, self.point, self.task_count_max = move, point, task_count_max
         self.step_count, self.task_count, self.report, self.problems = 0, 0, None, []
         self.is_closed = self.is_importing = self.has_moved = False
-        self.source_attempt_count = 0
+        self.source_tokens, self.target_has_got_source_token = set(), False
         self.changed = threading.Condition()
         # What is under way on the source.
         self.calls, self.waits, self.tasks, self.attempts = set(), set(), set(), set()
@@ -103,6 +103,8 @@ class Switchboard:
         return response
 
     def to_target(self, call):
+        if call.method == "RespondActivityTaskCompleted":
+            self.target_has_got_source_token |= call.request.task_token in self.source_tokens
         # A client that is started with the new address begins its wait for a result anew.
         if call.method == "GetWorkflowExecutionHistory" and call.request.next_page_token in self.page_tokens:
             call.request.next_page_token = b""
@@ -127,13 +129,14 @@ class Switchboard:
             if task.task_token:
                 self.tasks.add(task.task_token)
                 self.task_count += 1
-        for task in [response] if method == "PollActivityTaskQueue" else getattr(response, "activity_tasks", ()):
-            if task.task_token:
-                self.attempts.add(task.task_token)
-                attempt = (task.workflow_execution.run_id, task.activity_id, task.attempt)
-                self.attempt_counts[attempt] += 1
-                if self.attempt_counts[attempt] > 1:
-                    self.problems.append(f"a worker got the attempt {attempt} again")
+        if method == "PollActivityTaskQueue" and response.task_token:
+            self.attempts.add(response.task_token)
+            if not self.has_moved:
+                self.source_tokens.add(response.task_token)
+            attempt = (response.workflow_execution.run_id, response.activity_id, response.attempt)
+            self.attempt_counts[attempt] += 1
+            if self.attempt_counts[attempt] > 1:
+                self.problems.append(f"a worker got the attempt {attempt} again")
 
     def note_workflows(self, call):
         starts = [call.request] if call.method.endswith("StartWorkflowExecution") else []
@@ -148,7 +151,6 @@ class Switchboard:
             self.changed.wait_for(lambda: not self.calls and not self.tasks, TASK_SECONDS)
             self.is_importing = True
             self.changed.wait_for(lambda: not self.calls)
-            self.source_attempt_count = len(self.attempt_counts)
         try:
             for waiting in self.waits:
                 waiting.cancel()
@@ -188,6 +190,3 @@ def ask_for_no_task(call):
         call.request.request_eager_execution = False
     if call.method == "RespondWorkflowTaskCompleted":
         call.request.return_new_workflow_task = False
-        for command in call.request.commands:
-            if command.HasField("schedule_activity_task_command_attributes"):
-                command.schedule_activity_task_command_attributes.request_eager_execution = False

@@ -70,6 +70,8 @@ def load_scenarios(folder):
     module.asyncio = types.SimpleNamespace(**vars(asyncio) | {"sleep": sleep})
     module.Worker = functools.partial(
         Worker,
+        # The start of each attempt is then a step of its own.
+        disable_eager_activity_execution=True,
         workflow_task_poller_behavior=PollerBehaviorSimpleMaximum(2),
         activity_task_poller_behavior=PollerBehaviorSimpleMaximum(1),
     )
@@ -157,7 +159,7 @@ class Trial:
             elif not board.has_moved:
                 print(f"{name} has ended before step {point} this time")
             for key in (recorded.keys() | outcome.keys()) - {TIMED} if outcome is not None else ():
-                if (name, key) == ("async_completion_by_token", "a_second_time") and board.source_attempt_count:
+                if (name, key) == ("async_completion_by_token", "a_second_time") and board.target_has_got_source_token:
                     # A token of the source never gets NOT_FOUND, after which its holder would drop the result.
                     if "complete it by id" not in str(outcome[key]):
                         self.fail(name, point, f"the used token of the source got {outcome[key]}")

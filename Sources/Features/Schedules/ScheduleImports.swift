@@ -86,7 +86,7 @@ extension Schedules {
             return action
         }
         progress.running = moved.running ?? progress.running
-        // A run has one watcher, and a copy in a second namespace must not take its place.
+        // A run has one watcher.
         progress.recent.removeAll { isWatched($0.startWorkflowResult?.runID ?? "", byOtherThan: old) }
         if let run = progress.running, isWatched(run.firstRunID, byOtherThan: old) { progress.running = nil }
         if !progress.state.paused {

@@ -208,7 +208,7 @@ extension Schedules: Scheduler {
     package func didResume(_ run: Execution, at milliseconds: Int64) {
         let chain = ScheduledRun(workflowID: run.request.workflowID, firstRunID: run.state.firstRunID)
         guard let id = run.request.scheduleID, var schedule = self[id, in: run.state.namespace],
-            run.hold.isImported
+            run.hold.isImported && !isWatched(chain.firstRunID, byOtherThan: schedule)
                 || schedule.progress.recent.contains(where: { $0.startWorkflowResult?.runID == chain.firstRunID })
         else { return }
         schedule.progress.note(.running, ofChain: chain.firstRunID)

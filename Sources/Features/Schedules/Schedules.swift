@@ -19,10 +19,16 @@ package final class Schedules: Feature {
     /// once it has acted 10 times.
     static let byteCountMax = 512 << 20
 
+    /// An imported history may name the first run of a chain in another namespace.
+    fileprivate struct Chain: Hashable {
+        let namespace: Namespace.Number
+        let firstRunID: String
+    }
+
     private var all: [LogIndex: Box] = [:]
     private var numbers: [Namespace.Number: [UTF8Key: LogIndex]] = [:]
     /// By the first run of each chain that a schedule waits for.
-    private var watchers: [String: LogIndex] = [:]
+    private var watchers: [Chain: LogIndex] = [:]
     private(set) var deadlines = DueSchedules()
     private(set) var byteCount = 0
     /// Those that may have a trouble.
@@ -74,7 +80,7 @@ package final class Schedules: Feature {
         if accountedCount != takenCount { return "the schedules account for \(accountedCount) of \(takenCount) times" }
         if byteCount != list.reduce(0, { $0 + $1.byteCount }) { return "the schedules do not have \(byteCount) bytes" }
         if !deadlines.hasExactly(list) { return "the due schedules differ" }
-        if Set(watchers.keys) != Set(list.flatMap(\.progress.watchedRunIDs)) { return "the watched runs differ" }
+        if Set(watchers.keys) != Set(list.flatMap(\.watchedChains)) { return "the watched runs differ" }
         let suspected = list.filter { $0.suspectedCause != nil }.map(\.number)
         return Set(suspected) == suspects ? nil : "the schedules with a trouble differ"
     }
@@ -95,11 +101,12 @@ package final class Schedules: Feature {
     }
 
     func watcher(of run: Execution) -> Schedule? {
-        watchers.isEmpty ? nil : watchers[run.state.firstRunID].flatMap { self[$0] }
+        if watchers.isEmpty { return nil }
+        return watchers[Chain(namespace: run.state.namespace, firstRunID: run.state.firstRunID)].flatMap { self[$0] }
     }
 
     func isWatched(_ firstRunID: String, byOtherThan schedule: Schedule) -> Bool {
-        watchers[firstRunID].map { $0 != schedule.number } ?? false
+        watchers[Chain(namespace: schedule.namespace, firstRunID: firstRunID)].map { $0 != schedule.number } ?? false
     }
 
     /// What grows on its own may exceed the limit by a quarter. Then a schedule keeps one waiting and one recent action, and no
@@ -147,14 +154,14 @@ package final class Schedules: Feature {
             byteCount -= old.byteCount
             suspects.remove(old.number)
             deadlines.remove(old)
-            for runID in old.progress.watchedRunIDs { watchers[runID] = nil }
+            for chain in old.watchedChains { watchers[chain] = nil }
             if new == nil { (all[old.number], numbers[old.namespace, default: [:]][UTF8Key(old.id)]) = (nil, nil) }
         }
         guard let new else { return }
         byteCount += new.byteCount
         if new.suspectedCause != nil { suspects.insert(new.number) }
         deadlines.insert(new)
-        for runID in new.progress.watchedRunIDs { watchers[runID] = new.number }
+        for chain in new.watchedChains { watchers[chain] = new.number }
         all[new.number] = Box(new)
         if old == nil { numbers[new.namespace, default: [:]][UTF8Key(new.id)] = new.number }
     }
@@ -162,5 +169,11 @@ package final class Schedules: Feature {
     package func didDelete(_ namespace: Namespace) {
         for number in (numbers[namespace.number] ?? [:]).values { if let schedule = self[number] { remove(schedule) } }
         numbers[namespace.number] = nil
+    }
+}
+
+extension Schedule {
+    fileprivate var watchedChains: [Schedules.Chain] {
+        progress.watchedRunIDs.map { Schedules.Chain(namespace: namespace, firstRunID: $0) }
     }
 }

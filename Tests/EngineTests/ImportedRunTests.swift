@@ -63,6 +63,15 @@ final class ImportedRunTests: XCTestCase {
         return bench
     }
 
+    func test_theWaitBeforeARetryStopsGrowingAtLevel8() {
+        let policy = Temporal.RetryPolicy(
+            initialInterval: .init(seconds: 100), backoffCoefficient: 1.0001, maximumInterval: .init(seconds: 10_000))
+        for (level, differentCount): (UInt32, Int) in [(7, 3), (8, 2)] {
+            let delays = [9_999, 10_000, 10_001].map { policy.delay(after: $0, Rules(level: level)) }
+            XCTAssertEqual(Set(delays).count, differentCount)
+        }
+    }
+
     func test_onlyTheOwnFenceIsDroppedAndAllOtherBytesStay() throws {
         let byPolicy = EventAttributes.workflowExecutionTerminated(reason: "by parent close policy")
         for end in [fence, byPolicy] {

@@ -119,7 +119,7 @@ extension ActivityPart {
     private func changeOptions(
         _ index: Int, _ request: Temporal.UpdateActivityExecutionOptionsRequest, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        let before = self[index].backoff
+        let before = self[index].backoff(change.rules)
         if request.restoreOriginal { restoreOptions(index) }
         let asked = request.activityOptions ?? Temporal.ActivityOptions()
         var attributes = self[index].attributes
@@ -149,8 +149,8 @@ extension ActivityPart {
             if isCounted { $0.optionByteCount = Int64(attributes.optionByteCount) }
         }
         let activity = self[index]
-        if !activity.isQueued, activity.attempt > 1, activity.backoff != before {
-            let due = activity.endedMilliseconds + activity.backoff
+        if !activity.isQueued, activity.attempt > 1, activity.backoff(change.rules) != before {
+            let due = activity.endedMilliseconds + activity.backoff(change.rules)
             modify(index) { [now = change.now] in $0.attemptMilliseconds = max(due, now) }
         }
         // The attempt may belong to another task queue now.
@@ -206,7 +206,7 @@ extension ActivityPart {
 
 extension PendingActivity {
     /// The wait before the current attempt, by the retry policy. A failure may have asked for another wait.
-    fileprivate var backoff: Int64 { attributes.retryPolicy?.delay(after: attempt - 1) ?? 0 }
+    fileprivate func backoff(_ rules: Rules) -> Int64 { attributes.retryPolicy?.delay(after: attempt - 1, rules) ?? 0 }
 
     public var options: Temporal.ActivityOptions {
         .init(

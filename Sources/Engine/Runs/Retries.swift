@@ -25,12 +25,15 @@ extension Temporal.RetryPolicy {
     /// Of its list of error types, in memory.
     var typeByteCount: Int { nonRetryableErrorTypes.reduce(0) { $0 + 16 + $1.utf8.count } }
 
+    /// After so many attempts the wait between them grows no further. Each takes a multiplication.
+    private static let growingAttemptCountMax: Int32 = 10_000
+
     /// The wait after attempt `attempt` has failed.
-    func delay(after attempt: Int32) -> Int64 {
+    func delay(after attempt: Int32, _ rules: Rules) -> Int64 {
         var delay = Double(initialInterval.milliseconds)
         let longest = Double(maximumInterval.milliseconds)
         // Multiplied one by one: every node gets the same number, whatever its library for powers does.
-        var left = attempt - 1
+        var left = min(attempt, rules.boundsBackoffSteps ? Self.growingAttemptCountMax : .max) - 1
         while left > 0, delay < longest, backoffCoefficient > 1 {
             delay *= backoffCoefficient
             left -= 1
@@ -41,7 +44,7 @@ extension Temporal.RetryPolicy {
     /// - Parameter end: no attempt begins at this time or later; 0: whenever.
     func nextAttempt(after attempt: Int32, _ failure: [UInt8], now: Int64, end: Int64, _ rules: Rules) -> RetryDecision
     {
-        var delay = delay(after: attempt)
+        var delay = delay(after: attempt, rules)
         let read =
             rules.readsAllFailures ? Temporal.Failure(reading: failure) : try? Temporal.Failure(decoding: failure)
         switch read?.failureInfo {

@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 
 /// What only the description of a run tells. Older servers leave many fields out, and a file may have no description.
 struct ForeignDescription {
-    /// The attempt of an imported run or activity. The wait before a retry takes one multiplication for each.
+    /// The attempt of an imported run or activity.
     static let attemptCountMax: Int32 = 100_000_000
 
     let response: Temporal.DescribeWorkflowExecutionResponse

@@ -164,9 +164,8 @@ private struct ArrivingRun {
                 || (history.lastMilliseconds, state.startedMilliseconds)
                     < (newest.history.lastMilliseconds, newest.state.startedMilliseconds)
         }
-        // A saved run may have ended on the source, and this one may have followed it.
-        let mayFollow =
-            newest.hold.current?.stage == .saved && state.startedMilliseconds > newest.history.lastMilliseconds
+        // A held copy may have ended on the source, and this one may have followed it.
+        let mayFollow = newest.hold.isProvisional && state.startedMilliseconds > newest.history.lastMilliseconds
         guard isRunning || mayFollow else { return true }
         throw .exists(
             "\(name) cannot come while run \(newest.state.runID) has its workflow id here: "

@@ -39,7 +39,8 @@ package struct HoldPart: RunPart {
         clear()
         if run.workflowTask.phase == .queued { change.effects.append(.workflowTaskQueued(run.id.index)) }
         // No worker could take an attempt or send a heartbeat meanwhile, so those timeouts begin again.
-        for index in 0..<run.activities.open.count {
+        for eventID in run.activities.open.map(\.scheduledEventID) {
+            guard let index = run.activities.open.index(ofEvent: eventID) else { continue }
             run.activities.modify(index) { [now = change.now] in
                 if $0.isStarted {
                     $0.heartbeatMilliseconds = now
@@ -106,6 +107,8 @@ extension ExecutionMachine {
         case .importRun, .markRun, .holdRun, .releaseRun, .discardRun: return
         // Jobs and schedules ask for themselves, and wait. The count of a new limit has to pass each run.
         case .batchStep, .advanceSchedule, .importSchedule, .admit: return
+        // An ended run may be in the way of an import, by its id or by a quota.
+        case .delete where command.runTarget.name(in: scope.number).flatMap(lookUp)?.isRunning == false: return
         default: if let reason = obstacle(to: command.runTarget) { throw .unavailable(reason) }
         }
     }
@@ -120,6 +123,8 @@ extension Deliveries {
         case .adoption: return receivers.contains { $0.hold.isProvisional }
         case .startChild(let child):
             if importedChild(child.workflowID, message, of: sender) != nil { return false }
+            // The source may still run a workflow with the child's id.
+            if engine.scope.isClosed, engine.imports.journal?.phase != .releasing { return true }
         case .signal, .cancel: if engine.scope.isClosed, !receivers.contains(where: \.isRunning) { return true }
         default: break
         }

@@ -33,10 +33,6 @@ CANNOT_PAUSE = dict.fromkeys(("connection", "health", "result_of_missing_workflo
 TIMED = "sooner_than_policy"
 # The scenario looks for the second run, which must not end before that.
 TASK_COUNTS_MAX = {"cron": 1}
-TIMEOUT_WORDINGS = (
-    "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying",
-    "activity ScheduleToClose timeout",
-)
 WITH_ATTRIBUTES = {"continue_as_new", "memo_and_search_attributes"}
 
 
@@ -156,12 +152,6 @@ class Trial:
         # After the last step, most scenarios have no running workflow.
         points = points if len(points) <= POINT_COUNT else spread(points[:-1])
         recorded = json.loads((self.folder / f"reference/{name}.json").read_text())["outcome"]
-        if name == "timeout_schedule_to_close":
-            # Also without a move, a node words this differently if the attempt has begun later than it was scheduled.
-            unmoved_here = json.dumps(recorded).replace(*TIMEOUT_WORDINGS)
-            alternatives = [recorded, unmoved, json.loads(unmoved_here)]
-        else:
-            alternatives = [recorded, unmoved]
         running = {}
         for point, (outcome, board) in zip(points, await asyncio.gather(*(self.play(name, p) for p in points)), strict=True):
             if board.report:
@@ -175,7 +165,7 @@ class Trial:
                         self.fail(name, point, f"the used token of the source got {outcome[key]}")
                     continue
                 # An older server words some errors differently, and either side may have given this answer.
-                if key not in outcome or outcome[key] not in [one.get(key) for one in alternatives]:
+                if key not in outcome or outcome[key] not in [one.get(key) for one in (recorded, unmoved)]:
                     self.fail(name, point, f"{key} is {outcome.get(key)} instead of {recorded.get(key)}")
         if not any(running.values()):
             self.fail(name, None, "no move found a running workflow")

@@ -302,6 +302,13 @@ package struct ActivityPart: RunPart {
             message: "activity \(timeout.title) timeout", source: "Server",
             failureInfo: .timeoutFailureInfo(
                 .init(timeoutType: timeout, lastHeartbeatDetails: activity.heartbeatDetails)))
+        let givingUp =
+            "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying"
+        if timeout == .scheduleToClose, change.rules.wordsCloseTimeoutsAlike, run.state.kind == .workflow,
+            activity.cancelRequestedEventID == 0
+        {
+            failure.message = givingUp
+        }
         var retryState = Temporal.RetryState.timeout
         if timeout == .startToClose || timeout == .heartbeat {
             var kept = failure
@@ -310,10 +317,7 @@ package struct ActivityPart: RunPart {
             if retryState == .inProgress { return true }
             // An attempt that begins at once has the same deadline as the whole activity, if only that was given.
             if retryState == .timeout || isExact && activity.closeDeadlineMilliseconds == due {
-                failure.message =
-                    retryState == .timeout
-                    ? "Not enough time to schedule next retry before activity ScheduleToClose timeout, giving up retrying"
-                    : "activity ScheduleToClose timeout"
+                failure.message = retryState == .timeout ? givingUp : "activity ScheduleToClose timeout"
                 retryState = .timeout
                 failure.failureInfo = .timeoutFailureInfo(
                     .init(timeoutType: .scheduleToClose, lastHeartbeatDetails: activity.heartbeatDetails))

@@ -12,6 +12,8 @@ extension Rules {
     var pausesReturnedAttempts: Bool { isLevel8 }
     /// An update mask may name the parts of a priority, and the error types of a retry policy.
     var takesAllOptionPaths: Bool { isLevel8 }
+    /// The message of a schedule-to-close timeout in a workflow does not depend on when the attempt began.
+    var wordsCloseTimeoutsAlike: Bool { isLevel8 }
     /// The wait before a retry takes a bounded time to compute, because an imported activity may have any attempt.
     var boundsBackoffSteps: Bool { isLevel8 }
 

@@ -47,7 +47,8 @@ package final class ImportUndo {
                 sourceRetentionMilliseconds: record.sourceRetentionMilliseconds)
             try await target.update(phase: .undoing)
             if let source { try await resumeRuns(on: source) }
-            try await resumeSchedules()
+            // The schedules of a plain copy wait for good, and look like those of earlier imports.
+            if source != nil || record.closesNamespace { try await resumeSchedules() }
         }
         try await target.discard()
         try await target.heldRuns(stage: .failed) { page in
@@ -108,6 +109,8 @@ package final class ImportUndo {
         while let held = next, seen.insert(held.runID).inserted {
             let original = try await FencedRun(held, on: source)
             if original.importID == target.record.id { return run?.runID }
+            // Nothing shows how a deleted run has ended. Its copy stays, and needs its children.
+            if original.events.isEmpty, keptRunIDs.contains(held.runID) { return run?.runID }
             next = original.isEndedByParent ? try await heldParent(of: held) : nil
         }
         return nil
@@ -154,15 +157,20 @@ package final class ImportUndo {
 
     // MARK: - Schedules
 
-    /// An import pauses an original only while it has a waiting copy, so the copies say what is left to do.
+    /// An import pauses an original only while it has a copy, so the copies say what is left to do.
     private func resumeSchedules() async throws {
         try await context.each(SourceSchedule.ids(on: target), showing: "Resuming schedules") { [self] id in
-            guard try await SourceSchedule.read(id, on: target)?.isWaiting == true else { return }
+            guard let copy = try await SourceSchedule.read(id, on: target) else { return }
+            if let source, try await SourceSchedule.read(id, on: source) == nil { return }
             if let source, try await SourceSchedule.resume(id, by: target.record.id, on: source, context) {
                 report.schedules += 1
                 report.warn(
                     "schedules have skipped the times of their pause: 'temporal schedule backfill' makes them up")
+                if !copy.state.paused {
+                    report.add(.setting, "schedule '\(id)' was changed here, and is active on both sides: delete it here")
+                }
             }
+            guard copy.isWaiting else { return }
             try await target.call(
                 Temporal.DeleteScheduleRequest(namespace: target.namespace, scheduleID: id), tolerating: [.notFound])
         }

@@ -157,6 +157,9 @@ final class FamilyMove {
         let isFenced = run.fenceID == sides.target.record.id || parentIsFenced && run.isTerminatedByParent
         guard run.isRunning || isFenced else {
             if state != .failed { try await ended.copy([run]) }
+            if parent != nil, !run.hasSuccessor, try sides.catalog.state(of: run.name) == .expired {
+                throw sides.stop(.refused, run.name, AwaitedChildren.problem)
+            }
             return nil
         }
         let member = Member(run.name, parent: parent, children: run.description.pendingChildren, isFenced: isFenced)

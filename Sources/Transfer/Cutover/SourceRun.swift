@@ -19,6 +19,7 @@ struct SourceRun {
     /// The id of the import that has terminated the run.
     private(set) var fenceID: String?
     private(set) var isTerminatedByParent = false
+    private(set) var hasSuccessor = false
     private(set) var isCancelRequested = false
     private(set) var completedTaskCount = 0
     private(set) var lastTaskMicroseconds: Int64 = 0
@@ -130,7 +131,7 @@ struct SourceRun {
     }
 
     private mutating func close(at time: Int64, next: String) {
-        closedMicroseconds = time
+        (closedMicroseconds, hasSuccessor) = (time, !next.isEmpty)
         relatives.append(ForeignName(workflowID: name.workflowID, runID: next))
     }
 }

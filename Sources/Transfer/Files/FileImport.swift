@@ -18,6 +18,11 @@ package final class FileImport {
     private var expiredCount = 0
     private var swiftCount = 0
     private var seenCount = 0
+    /// The journal names a move by its path and this, because its notes end with the import.
+    private var moveSuffix = ""
+    /// Whether the last import has released the runs of this same move.
+    private var isRepetition = false
+    private var children: AwaitedChildren?
 
     package init(
         _ selection: FileSelection, target: ImportTarget, context: TransferContext, openBackup: @escaping BackupOpener
@@ -50,6 +55,13 @@ package final class FileImport {
                 .setting,
                 "the cluster lacks the namespace: create it with 'raftoral namespace create \(target.namespace)'")
         }
+        if let manifest, manifest.isMove {
+            moveSuffix = " (move \(manifest.id))"
+            children = try AwaitedChildren()
+            if let last = try await target.read(), last.source.hasSuffix(moveSuffix) {
+                isRepetition = !last.closesNamespace || [.releasing, .released, .done].contains(last.phase)
+            }
+        }
         if checksOnly {
             report.outcome = .checked
             try await copy(supply, by: target.check)
@@ -71,7 +83,8 @@ package final class FileImport {
     private func transfer(_ supply: RunSupply, moving settings: NamespaceSettings?) async throws {
         let undo = "'raftoral import --undo' with the same --from and --namespace"
         let query = settings == nil ? selection.filter : supply.manifest?.query ?? ""
-        try await target.begin(source: report.source, query: query, closesNamespace: settings != nil)
+        try await target.begin(
+            source: report.source + moveSuffix, query: query, closesNamespace: settings != nil && !isRepetition)
         let id = Array((supply.manifest?.id ?? "-").utf8)
         guard ![.undoing, .discarding].contains(target.record.phase) else {
             throw TransferFailure("this import is being undone: finish that with \(undo)")
@@ -112,7 +125,7 @@ package final class FileImport {
                 if reads {
                     next = try await context.environment.work.run { try supply.next() }
                 } else {
-                    for (run, result) in zip(batch.runs, try await send(batch.runs)) { count(run, result) }
+                    for (run, result) in zip(batch.runs, try await send(batch.runs)) { try count(run, result) }
                 }
             }
             for run in batch.omitted { report.add(.refused, workflowID: run.workflowID, runID: run.runID, run.problem) }
@@ -124,18 +137,21 @@ package final class FileImport {
         }
     }
 
-    private func count(_ run: TransferredRun, _ result: ImportResult) {
+    private func count(_ run: TransferredRun, _ result: ImportResult) throws {
+        for child in try children?.note(run, result.outcome) ?? [] {
+            report.add(.refused, workflowID: child.workflowID, runID: child.runID, AwaitedChildren.problem)
+        }
         switch result.outcome {
         case .ended: report.ended += 1
         case .held: if run.stage == .fenced { report.running += 1 } else { report.held += 1 }
         case .expired: expiredCount += 1
-        case .present:
-            presentCount += 1
-            guard run.stage == .fenced else { return }
-            report.warn(
-                "Held runs of this move have already continued here. If they came from a copy, they lack what followed it."
-            )
-        default: report.add(.refused, workflowID: run.workflowID, runID: run.runID, result.problem)
+        case .present where run.stage == .fenced && !isRepetition:
+            report.add(
+                .refused, workflowID: run.workflowID, runID: run.runID,
+                "the cluster has released a copy of this run, which may lack later steps: delete the copy. "
+                    + "If it came from this same move, keep it and use --undo")
+        case .present: presentCount += 1
+        default: report.add(.refused, workflowID: run.workflowID, runID: run.runID, result.text)
         }
     }
 

@@ -122,7 +122,7 @@ package final class RunExport {
         }
         let live = page.runs.filter { $0.stage == .copied }
         for (run, result) in zip(live, try await cluster.check(live)) where result.outcome == .refused {
-            fail(run.workflowID, run.runID, result.problem)
+            fail(run.workflowID, run.runID, result.text)
         }
     }
 

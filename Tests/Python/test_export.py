@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import shutil
 import sqlite3
 import uuid
@@ -12,6 +13,7 @@ import export_pb2_grpc
 import grpc
 import pytest
 from google.protobuf import json_format
+from grpc_proxy import Proxy
 from nodes import Processes, wait_for
 from reference_data import REPOSITORY
 from temporal_player import Player, command, payloads
@@ -195,6 +197,53 @@ def test_a_forced_move_releases_nothing_if_a_run_is_refused_and_can_be_undone(ol
     assert not old.pauses("Nightly")
 
 
+@pytest.mark.parametrize("rehearsal", [(), ("--move",)])
+def test_a_move_stops_at_the_released_copy_of_a_rehearsal(old, new, tmp_path, rehearsal):
+    old["order"].start()
+    old.run("export", *rehearsal, "--out", "move.jsonl")
+    new.take("move.jsonl")
+    new.run("import", "--held", "release", "--yes")
+    old.run("export", "--undo", "--yes")
+    (tmp_path / "move.jsonl").unlink()
+    old["order"].signal()
+    old.run("export", "--move", "--out", "move.jsonl")
+    for flags in (["--check"], [], []):
+        assert "delete the copy" in new.take("move.jsonl", *flags, code=1)["problems"][0]["message"]
+    new["order"].call("DeleteWorkflowExecution", workflow_execution={"workflow_id": "order"})
+    wait_for("the import succeeds", lambda: new.processes.run("import", "--from", "move.jsonl", *new.flags)[0] == 0)
+    assert any(event.HasField("workflow_execution_signaled_event_attributes") for event in new.events("order"))
+    assert counts(new.take("move.jsonl")) == counts(new.take("move.jsonl")) == (0, 0, 0)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_move_stops_at_an_expired_child_that_its_parent_waits_for(old, new, processes, tmp_path, order):
+    old["parent"].run(command("start_child_workflow_execution", **old["child"].start_request()))
+    old["parent"].complete(old["parent"].task())
+    task = old["child"].task()
+    export = processes.launch("export", "--move", "--out", "move.jsonl", *old.flags)
+    wait_for("the command waits", lambda: "waiting: cannot hold workflow 'child'" in export.err.text)
+    old["child"].complete(task, END)
+    assert export.wait() == 0
+    first, parent, child, last = (tmp_path / "move.jsonl").read_text().splitlines(keepends=True)
+    child = re.sub(r'(?<=Time":")\d{4}', lambda year: str(int(year[0]) - 4), child)
+    (tmp_path / "move.jsonl").write_text("".join([first, *[parent, child][::order], last]))
+    (problem,) = new.take("move.jsonl", code=1)["problems"]
+    assert problem["workflow_id"] == "child" and "raise the retention" in problem["message"] and new.holds("parent")
+    new[""].call("UpdateNamespace", config={"workflow_execution_retention_ttl": {"seconds": 5 * 365 * 86400}})
+    assert counts(new.take("move.jsonl")) == (1, 1, 0)
+    new["parent"].history(having="child_workflow_execution_completed")
+
+
+def test_undoing_a_copy_leaves_the_schedules_of_an_earlier_one(old, new, processes):
+    old["order"].start()
+    add_schedule(old, "Nightly")
+    old.run("export", "--out", "all.jsonl")
+    new.take("all.jsonl")
+    with Proxy(new.node.address, lambda call: call.fail(grpc.StatusCode.INTERNAL) if call.method == "ImportRuns" else None) as proxy:
+        assert processes.run("import", "--from", "all.jsonl", "--workflow-id", "order", *new.flags, "--address", proxy.address)[0] == 1
+    assert new.take("all.jsonl", "--undo", "--yes")["outcome"] == "undone" and new.pauses("Nightly")
+
+
 def test_a_deleted_workflow_returns_from_a_backup_and_the_others_stay(old, processes, tmp_path):
     for name in ("o'clock", "other", "gone"):
         old[name].run()
@@ -262,7 +311,7 @@ def test_damaged_files_are_refused_with_their_cause(old, new, tmp_path):
         (b"[" + a + b"]", "out of the array"),
         (b"SQLite format 3\0" + bytes(5000), "Copy it again"),
         (b'{"historyFile": "../runs.jsonl"}', "must be the name of a file"),
-        (a.replace(b'"eventId":"2"', b'"eventId":"7"'), "event"),
+        (a.replace(b'"eventId":"2"', b'"eventId":"7"'), "event 2: "),
     ]:
         (tmp_path / "runs.jsonl").write_bytes(content)
         assert cause in "".join(new.run("import", "--from", "runs.jsonl", code=1))

@@ -30,12 +30,12 @@ package struct Cutover {
     }
 
     package func run(asks: Bool) async throws -> ImportReport {
-        let settings = try await open()
+        var settings = try await open()
         let schedules = ScheduleMove(settings, target: target, context)
         do {
             if [.releasing, .released].contains(target.record.phase) {
                 try await begin(settings)
-            } else if try await prepare(settings, asks: asks) {
+            } else if try await prepare(&settings, asks: asks) {
                 try await move(schedules)
             }
         } catch is Sides.Stop {
@@ -91,6 +91,9 @@ package struct Cutover {
         var settings = try await NamespaceSettings.read(from: source, context)
         try await settings.select(query: sides.query, on: target, context)
         sides.report.schedules = settings.schedules.count
+        if isRepetition || isUnfinished && !target.record.closesNamespace {
+            try await settings.leaveDeletedSchedules(on: target, context)
+        }
         for warning in settings.warnings { sides.report.warn(warning) }
         let version = try await source.serverVersion()
         if !version.isEmpty, version.split(separator: ".").map({ Int($0) ?? 0 }).lexicographicallyPrecedes([1, 32]) {
@@ -112,13 +115,16 @@ package struct Cutover {
     }
 
     /// Checks, asks, and begins the import. Returns false if a finished import has left nothing to do.
-    private func prepare(_ settings: NamespaceSettings, asks: Bool) async throws -> Bool {
-        // Once runs are paused, only a query justifies another survey, which finds the relatives that it does not select.
-        if try catalog.count("state IN ('saved', 'fenced')") == 0 || !sides.query.isEmpty {
+    private func prepare(_ settings: inout NamespaceSettings, asks: Bool) async throws -> Bool {
+        let isResuming = try catalog.count("state IN ('saved', 'fenced')") > 0
+        if !isResuming {
             guard try await survey(settings, checksEndedRuns: false) else { throw Sides.Stop() }
         }
         let (running, ended) = (try catalog.count(RunFilter.open), try catalog.count(RunFilter.state(.ended)))
-        if isRepetition, running + ended == 0 { return false }
+        if isRepetition, running + ended == 0 {
+            for warning in try await settings.keepOnlyNewSchedules(on: target, context) { sides.report.warn(warning) }
+            if settings.schedules.isEmpty { return false }
+        }
         let pause = sides.report.pauseSeconds > 0 ? " They pause for about \(sides.report.pauseSeconds) s." : ""
         context.reporter.note(
             "To move from \(source.name): running runs \(running), ended runs \(ended), schedules \(settings.schedules.count)."
@@ -136,11 +142,20 @@ package struct Cutover {
             for warning in sides.report.warnings { context.reporter.warn(warning) }
             try await context.requireConsent("to move them")
         }
-        try await settings.apply(to: target, context)
+        if !isResuming { try await settings.apply(to: target, context) }
         try await begin(settings)
         // An earlier command may have stored more runs until `begin` shut it out.
         try await sides.readJournal()
-        return target.record.phase == .copying
+        guard target.record.phase == .copying else { return false }
+        // The source's retention is running for these, so nothing that can stop or wait comes before them.
+        try await RunningRuns(sides: sides).readFenced()
+        guard isResuming else { return true }
+        // Once runs are paused, only a query justifies another survey, which finds the relatives that it does not select.
+        if !sides.query.isEmpty {
+            guard try await survey(settings, checksEndedRuns: false) else { throw Sides.Stop() }
+        }
+        try await settings.apply(to: target, context)
+        return true
     }
 
     private func begin(_ settings: NamespaceSettings) async throws {
@@ -156,6 +171,8 @@ package struct Cutover {
         try await NamespaceSettings.copyQueues(sides.queues.sorted().map(\.text), from: source, to: target, context)
         let workers = WorkerWatch(sides: sides)
         try await workers.waitForWorkers()
+        try await workers.waitForAttempts()
+        try await Survey(sides, checksEndedRuns: false).repeatIfStale(listedUntil: listedUntil)
         try await workers.waitForAttempts()
         try await schedules.pause(on: source)
         try await RunningRuns(sides: sides).moveAll(listedUntil: listedUntil)

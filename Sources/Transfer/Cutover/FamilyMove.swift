@@ -47,7 +47,8 @@ final class FamilyMove {
 
     init(_ sides: Sides, head: SourceRun) { (self.sides, self.head) = (sides, head) }
 
-    func run() async throws -> Outcome {
+    /// - Parameter fences: false if the pass only reads and stores.
+    func run(fences: Bool = true) async throws -> Outcome {
         let clock = sides.context.environment.clock
         let began = clock.continuousNow
         try sides.include(head)
@@ -68,9 +69,16 @@ final class FamilyMove {
         }
         if above == nil, let work = sides.work(of: head) { return .waits(work) }
         guard let first = try await take(head, below: above, mayWait: true) else { return .settled }
+        if !fences, first.isFenced, !first.children.isEmpty {
+            // The source may delete the head before its last member is fenced. The final pass reports a refusal.
+            _ = try await sides.target.importRuns([
+                head.transferred(from: sides.source, .saved, parentIsFenced: above != nil)
+            ])
+        }
         let levels = try await descend(from: first)
         if isStale { return .needsAnotherPass }
         guard levels.joined().allSatisfy(\.isFenced) else {
+            guard fences else { return .needsAnotherPass }
             // While this command was suspended, another one may have undone the import and deleted the saved runs.
             if clock.continuousNow - began > .seconds(2) { try await sides.target.update() }
             return try await fence(levels)
@@ -193,12 +201,16 @@ final class FamilyMove {
         }
         // A doubtful run never has the stage FENCED, from which a repeated command would release it.
         let isFinal = !run.isRunning && problem == nil
-        let sent = run.transferred(from: sides.source, isFinal ? .fenced : .saved, parentIsFenced: parentIsFenced)
+        // A cancel request that a worker has obeyed cannot be dropped. The doubt of the head keeps such a family held.
+        let hasObeyed = parentIsFenced && run.hasObeyedPolicy
+        let dropsPolicy = parentIsFenced && !(hasObeyed && sides.isForced)
+        let sent = run.transferred(from: sides.source, isFinal ? .fenced : .saved, parentIsFenced: dropsPolicy)
         let result = try await sides.target.importRuns([sent]).first ?? ImportResult()
         if result.outcome == .held {
             try sides.catalog.set(run.name, isFinal ? .fenced : .saved)
         } else {
             var text = result.outcome == .present ? Self.presentProblem : result.text
+            if hasObeyed, !sides.isForced { text += ". With --force only its family stays held" }
             if !run.isRunning { text += ". " + keep(run) }
             guard sides.isForced, !run.isRunning, state == .saved else { throw sides.stop(.refused, run.name, text) }
             problem = (.refused, text)

@@ -67,7 +67,7 @@ final class RunCatalog {
             CREATE TABLE runs (
                 id TEXT, run TEXT, state TEXT, status INTEGER DEFAULT 0, length INTEGER DEFAULT 0, closed INTEGER DEFAULT \(Int64.max),
                 parent_id TEXT DEFAULT '', parent_run TEXT DEFAULT '', queue TEXT DEFAULT '', due INTEGER DEFAULT 0,
-                busy INTEGER DEFAULT 0, UNIQUE (id, run));
+                busy INTEGER DEFAULT 0, checked_length INTEGER DEFAULT -1, UNIQUE (id, run));
             CREATE INDEX by_state ON runs (state, id, closed);
             CREATE INDEX by_queue ON runs (queue) WHERE \(Filter.open);
             CREATE INDEX by_fence ON runs (id) WHERE \(Filter.taken);
@@ -105,6 +105,9 @@ final class RunCatalog {
 
     func set(_ name: ForeignName, _ state: State) throws { try update(name, "state = ?3", [.text(state.rawValue)]) }
     func set(_ name: ForeignName, isBusy: Bool) throws { try update(name, "busy = ?3", [.integer(isBusy ? 1 : 0)]) }
+    func set(_ name: ForeignName, checkedLength: Int64) throws {
+        try update(name, "checked_length = ?3", [.integer(checkedLength)])
+    }
     func set(_ name: ForeignName, parent: ForeignName) throws {
         try update(name, "parent_id = ?3, parent_run = ?4", parent.values)
     }

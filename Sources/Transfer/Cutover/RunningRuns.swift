@@ -8,7 +8,7 @@ struct RunningRuns {
     /// How often an import lists again because the source's list still shows fenced runs as running.
     static let laggingListCountMax = 20
     /// A later list covers the runs that ended up to this long before the newest one of the first list.
-    private static let overlapMicroseconds: Int64 = 600_000_000
+    static let overlapMicroseconds: Int64 = 600_000_000
 
     let sides: Sides
 
@@ -38,6 +38,28 @@ struct RunningRuns {
             }
         }
         try await holdReappeared()
+    }
+
+    /// Stores the read after the fence of each run that an earlier command has terminated. It neither waits nor terminates.
+    func readFenced() async throws {
+        let saved = RunFilter.state(.saved)
+        var (countBefore, isStopped) = (Int.max, false)
+        // The children of a head that has vanished are heads in the next round.
+        while case let count = try sides.catalog.count(saved), count < countBefore {
+            countBefore = count
+            try await sides.each("\(saved) AND \(RunFilter.familyHead)", "Reading fenced runs") { row in
+                let read = try await SourceRun.read(row.name, from: sides.source)
+                guard try sides.catalog.state(of: row.name) == .saved else { return }
+                guard let head = read else { return try await sides.noteVanished(row.name) }
+                guard !head.isRunning else { return }
+                do {
+                    _ = try await FamilyMove(sides, head: head).run(fences: false)
+                } catch is Sides.Stop {
+                    isStopped = true
+                }
+            }
+            if isStopped { throw Sides.Stop() }
+        }
     }
 
     private func moveFamilies() async throws {

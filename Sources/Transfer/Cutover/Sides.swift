@@ -32,6 +32,9 @@ final class Sides {
     /// A worker has acted on a run during its move.
     var hasSeenWorker = false
     private var lastWait: (text: String, time: Nanoseconds)?
+    var hasWaited: Bool { lastWait != nil }
+    /// When the survey began, if this command has made one.
+    var surveyTime: Nanoseconds?
 
     init(source: TemporalSource, target: ImportTarget, context: TransferContext, query: String, isForced: Bool) throws {
         source.requireAuthority = { try await target.update() }

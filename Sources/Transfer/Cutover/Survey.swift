@@ -5,10 +5,12 @@ import RaftoralTemporalMessages
 
 /// Finds the obstacles to a move, and the relatives of the selected runs. It only reads, on both sides.
 final class Survey {
-    /// A run is read twice with two calls, terminated, and looked up once more.
-    private static let callsPerMove = 6.0
+    /// A run is looked up for changes, read twice with two calls, terminated, and looked up once more.
+    private static let callsPerMove = 7.0
     /// The look for workers, and the lag of the last list.
     private static let fixedSeconds = 3
+    /// A survey that began longer ago than this is repeated before the first fence.
+    private static let freshTime = Nanoseconds.seconds(10)
 
     private let sides: Sides
     /// The obstacles that prevent the move. An ended run that cannot come is none.
@@ -28,14 +30,43 @@ final class Survey {
         // Any selected run may name relatives that the query does not select.
         let ended = checksEndedRuns ? "1" : RunFilter.terminated
         let filter = sides.query.isEmpty ? "state IN ('mentioned', 'running') OR state = 'ended' AND \(ended)" : "1"
-        let (began, total) = (clock.now, try catalog.count(filter))
+        let began = clock.continuousNow
+        sides.surveyTime = began
+        try await checkAll(filter, onlyChanged: false)
+        let secondsPerCall = max(
+            Double(clock.continuousNow - began) / 1e9 / Double(2 * max(1, runCount)),
+            1 / Double(max(1, sides.source.callsPerSecond)))
+        let calls = Double(try catalog.count(RunFilter.open)) * Self.callsPerMove
+        sides.report.pauseSeconds = calls == 0 ? 0 : Self.fixedSeconds + Int(calls * secondsPerCall)
+        try await checkQuota()
+        if checksEndedRuns, busyCount > 0 {
+            sides.report.warn(
+                "the import will wait for work that is under way, such as \(work) (runs with such work: \(busyCount))")
+        }
+    }
+
+    /// Checks the runs that have begun or changed since the first survey, as long as an obstacle still costs no fence.
+    func repeatIfStale(listedUntil microseconds: Int64) async throws {
+        guard let time = sides.surveyTime, try sides.catalog.count("state IN ('saved', 'fenced')") == 0,
+            sides.hasWaited || sides.context.environment.clock.continuousNow - time > Self.freshTime
+        else { return }
+        try await sides.listSource(since: max(0, microseconds - RunningRuns.overlapMicroseconds))
+        try await checkAll("state IN ('mentioned', 'running')", onlyChanged: true)
+        try await checkQuota()
+        if obstacleCount > 0 { throw Sides.Stop() }
+    }
+
+    private func checkAll(_ filter: String, onlyChanged: Bool) async throws {
+        let catalog = sides.catalog
+        let total = try catalog.count(filter)
         var last: RunCatalog.Row?
         while try catalog.next(filter, after: last) != nil {
             try await sides.context.repeatConcurrently(width: Sides.concurrentCountMax) { [self] in
                 guard let row = try catalog.next(filter, after: last) else { return false }
                 last = row
                 do {
-                    try await check(row.name)
+                    let isDue = onlyChanged ? try await hasChanged(row.name) : true
+                    if isDue { try await check(row.name) }
                 } catch  where error.callCode == .outOfRange {
                     if row.state != .ended { obstruct(.refused, row.name, "\(error)") }
                     if row.state == .ended, checksEndedRuns { sides.add(.refused, row.name, "\(error)") }
@@ -45,16 +76,14 @@ final class Survey {
                 return true
             }
         }
-        let secondsPerCall = max(
-            Double(clock.now - began) / 1e9 / Double(2 * max(1, runCount)),
-            1 / Double(max(1, sides.source.callsPerSecond)))
-        let calls = Double(try catalog.count(RunFilter.open)) * Self.callsPerMove
-        sides.report.pauseSeconds = calls == 0 ? 0 : Self.fixedSeconds + Int(calls * secondsPerCall)
-        try await checkQuota()
-        if checksEndedRuns, busyCount > 0 {
-            sides.report.warn(
-                "the import will wait for work that is under way, such as \(work) (runs with such work: \(busyCount))")
-        }
+    }
+
+    /// The start of an attempt adds no event, and events wait while a workflow task is under way.
+    private func hasChanged(_ name: ForeignName) async throws -> Bool {
+        guard let found = try await sides.describe(name) else { return false }
+        let hasSameLength = try sides.catalog.matches(name, "checked_length = \(found.info.historyLength)")
+        return !hasSameLength || found.pendingWorkflowTask?.state == .started
+            || found.pendingActivities.contains { $0.state != .scheduled }
     }
 
     private func checkQuota() async throws {
@@ -75,6 +104,7 @@ final class Survey {
             try await sides.describe(name)
             return
         }
+        try sides.catalog.set(name, checkedLength: run.description.info.historyLength)
         // Workflows may continue as new faster than the survey could follow them.
         if run.description.info.startTime?.clampedMicroseconds ?? 0 > beganMicroseconds {
             try sides.catalog.note(run.description.info)

@@ -23,6 +23,10 @@ package struct NamespaceSettings {
     package internal(set) var warnings: [String] = []
     /// Files may be old, so they only add what the target lacks.
     package var isFromFile = false
+    /// The target's retention, description and data stay as they are.
+    var leavesNamespace = false
+    /// The schedules that have moved, and have been deleted on the target since.
+    var deletedScheduleIDs: [String] = []
 
     package var retentionMilliseconds: Int64 { namespace.retentionMilliseconds }
 
@@ -112,7 +116,7 @@ package struct NamespaceSettings {
 
     /// Schedules arrive paused. `ScheduleMove` resumes them.
     package func apply(to target: any NamespaceClient, _ context: TransferContext) async throws {
-        try await applyNamespace(to: target, context)
+        if !leavesNamespace { try await applyNamespace(to: target, context) }
         for (name, type) in try await differingAttributes(on: target) where type == nil {
             try await target.call(
                 Temporal.AddSearchAttributesRequest(
@@ -174,7 +178,7 @@ package struct NamespaceSettings {
     }
 
     /// Each comes with its type on the target.
-    private func differingAttributes(on target: any NamespaceClient) async throws
+    func differingAttributes(on target: any NamespaceClient) async throws
         -> [(name: String, type: Temporal.IndexedValueType?)]
     {
         let present = try await target.call(Temporal.ListSearchAttributesRequest(namespace: target.namespace))

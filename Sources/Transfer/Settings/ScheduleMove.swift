@@ -14,11 +14,13 @@ package struct ScheduleMove {
     private static let attemptCount = 5
 
     private let schedules: [SourceSchedule]
+    private let deletedIDs: [String]
     private let target: ImportTarget
     private let context: TransferContext
 
     package init(_ settings: NamespaceSettings, target: ImportTarget, _ context: TransferContext) {
         (schedules, self.target, self.context) = (settings.schedules, target, context)
+        deletedIDs = settings.deletedScheduleIDs
     }
 
     package func pause(on source: any NamespaceClient) async throws {
@@ -40,7 +42,7 @@ package struct ScheduleMove {
             try await takeOver(from: original, pausedBy: target.record.id)
         }
         guard let source, target.record.query.isEmpty else { return }
-        let known = Set(schedules.map(\.id))
+        let known = Set(schedules.map(\.id) + deletedIDs)
         for id in (try? await SourceSchedule.ids(on: source)) ?? [] where !known.contains(id) {
             context.reporter.warn("schedule '\(id)' is new on the source: repeat the import to move it")
         }

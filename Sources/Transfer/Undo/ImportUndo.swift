@@ -167,7 +167,8 @@ package final class ImportUndo {
                 report.warn(
                     "schedules have skipped the times of their pause: 'temporal schedule backfill' makes them up")
                 if !copy.state.paused {
-                    report.add(.setting, "schedule '\(id)' was changed here, and is active on both sides: delete it here")
+                    report.add(
+                        .setting, "schedule '\(id)' was changed here, and is active on both sides: delete it here")
                 }
             }
             guard copy.isWaiting else { return }

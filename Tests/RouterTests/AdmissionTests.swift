@@ -84,6 +84,20 @@ final class AdmissionTests: XCTestCase {
         }
     }
 
+    func test_onceWorkersAreBehindOneWriteTakesHalfOfTheRoomForStarts() throws {
+        let node = ModelNode()
+        node.commandTime = 10_000
+        node.flood(2_000, .start, of: "loud")
+        node.flood(200, .report, of: "loud")
+        node.turn(count: 160)
+        for _ in 0..<20 {
+            node.admission.noteBacklog()
+            node.turn()
+        }
+        // Eight small steps have shrunk the room from 512 to about 480.
+        XCTAssertEqual(try XCTUnwrap(node.doneCounts["loud"]), 200 + 240, accuracy: 8)
+    }
+
     func test_aBacklogLimitsStartsWithoutALineOnlyOnASlowNode() {
         for (commandTime, passedCount): (Nanoseconds, Int) in [(0, 100), (50_000, 4)] {
             let node = ModelNode()

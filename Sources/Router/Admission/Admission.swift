@@ -101,7 +101,7 @@ package final class Admission {
             // Only a flood of starts competes with the namespace's own workers.
             let isFlood = !lane.waiting.isEmpty || window.isFallingBehind
             let byteCountMax = isFlood ? window.startByteCount : AdmissionWindow.loneStartByteCount
-            if lane.flyingByteCount < byteCountMax { return true }
+            if lane.flyingByteCount < byteCountMax, !(isFlood && window.isBurstFull) { return true }
         }
         return tenant.flyingByteCount < window.byteCount
     }
@@ -214,6 +214,7 @@ package final class Admission {
         let byteCount = byteCount + AdmissionWindow.workOverheadByteCount
         tenant.flyingByteCount += byteCount
         lane.flyingByteCount += byteCount
+        if lane.kind == .start { window.noteStart(byteCount: byteCount) }
         noteActivity(of: tenant.name)
         return Ticket(tenant: tenant, lane: lane, byteCount: byteCount)
     }

@@ -35,6 +35,8 @@ struct AdmissionWindow {
     private(set) var byteCount = Self.windowByteCountMin
     /// How much of a flood of starts the workers keep up with. It shrinks while they keep taking tasks that had to wait.
     private(set) var startByteCount = Self.windowByteCountMin
+    /// The starts since a command has last ended. They will share one write of the log.
+    private var burstByteCount = 0
     /// The time of a command on an idle node. It begins low, because the first command may meet a flood.
     private var idleTime = Self.promptCommandMicroseconds * 1_000 / Self.slowdownFactorMax
     /// The longest time of the last round.
@@ -66,6 +68,12 @@ struct AdmissionWindow {
     /// Starts are cheap. So a node may keep up with a flood of them, while their tasks pile up and become dearer.
     var isFallingBehind: Bool { backlogStreak > Self.roundsOfPassingOverload && streak < -3 }
 
+    /// One write of the log is under way while the next one fills. Starts that all joined the same one would stay together, and
+    /// their tasks would outnumber the polls in every other write. So each gets half of the room, once workers limit it.
+    var isBurstFull: Bool {
+        startByteCount < Self.loneStartByteCount && burstByteCount >= max(Self.windowByteCountMin, startByteCount / 2)
+    }
+
     var isProbing: Bool { probe.remainingRoundCount > 0 }
 
     var targetTime: Nanoseconds {
@@ -85,6 +93,8 @@ struct AdmissionWindow {
         (probe.remainingRoundCount, probe.shortest) = (Self.roundsPerProbe, (probe.shortest.newest, .max))
     }
 
+    mutating func noteStart(byteCount: Int) { burstByteCount &+= byteCount }
+
     mutating func noteBacklog() { round.hasBacklog = true }
 
     /// - Parameters:
@@ -93,7 +103,7 @@ struct AdmissionWindow {
     @inline(__always)
     mutating func record(from start: Nanoseconds, to now: Nanoseconds, isCommand: Bool, isLight: Bool, isWanted: Bool) {
         round.longest = max(round.longest, now - start)
-        if isCommand { round.shortestCommand = min(round.shortestCommand, now - start) }
+        if isCommand { (round.shortestCommand, burstByteCount) = (min(round.shortestCommand, now - start), 0) }
         if !isLight { round.isLight = false }
         // Reads overtake commands, so their speed says nothing before a command could be late.
         guard start >= round.start, now - round.start > (isCommand ? 0 : max(targetTime, recentTime)) else { return }

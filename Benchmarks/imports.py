@@ -21,6 +21,8 @@ RUN_COUNT = 100_000
 RATIO_MIN = 0.5
 # The factor by which the peak of memory may grow when the runs double.
 GROWTH_MAX = 1.25
+# The budget of the importing node. Half of the runs must fill its cache, which would otherwise count as growth.
+MEBIBYTES = 256
 PROGRAM = PROGRAMS / "raftoral"
 
 
@@ -66,7 +68,7 @@ def measure(folder: pathlib.Path, scale: float) -> bool:
     with Node(PROGRAM, folder / "peer", "--bootstrap") as node:
         rate = load(build_load(folder), node.address, [node.process.pid], max(1, 15 * scale), 1)["rate"]
     for count, file in files.items():
-        with Node(PROGRAM, folder / "target", "--bootstrap") as node:
+        with Node(PROGRAM, folder / "target", "--bootstrap", "--memory", f"{MEBIBYTES}MiB") as node:
             rows["import", count] = transfer(node, count, "import", "--from", file)
             transfer(node, count, "export", "--out", folder / "again.jsonl")
         if digest(folder / "again.jsonl") != digest(file):
@@ -78,7 +80,7 @@ def measure(folder: pathlib.Path, scale: float) -> bool:
     ratio, growth = many["runs/s"] / rate, max(many[key] / few[key] for key in ("command MiB", "node MiB"))
     print(f"A node completes {rate:,.0f} workflows/s. The import has {ratio:.2f} times that rate (at least {RATIO_MIN}).")
     print(f"Twice the runs take {growth:.2f} times the memory (at most {GROWTH_MAX}). The histories are the same.")
-    return scale < 1 or (ratio >= RATIO_MIN and growth <= GROWTH_MAX)
+    return scale < 1 or (ratio >= RATIO_MIN and growth <= GROWTH_MAX and many["node MiB"] <= MEBIBYTES)
 
 
 def main() -> int:

@@ -65,7 +65,7 @@ failover: ## kill the leader of the local cluster in the middle of a workflow
 	@RAFTORAL=$(or $(RAFTORAL),$(BUILT)/raftoral) scripts/cluster.sh failover
 
 test: deps ## all tests that must pass before a commit; PARTS="xctest python" runs some
-	@RAFTORAL_UNOPTIMIZED='$(UNOPTIMIZED)' scripts/test.sh $(PARTS)
+	@RAFTORAL_UNOPTIMIZED='$(UNOPTIMIZED) Transfer' scripts/test.sh $(PARTS)
 
 quick: deps ## build and test one module: MODULE=Engine, and FILTER=PATTERN for some of its tests
 	@scripts/quick.sh '$(MODULE)' '$(value FILTER)'

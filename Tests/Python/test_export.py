@@ -202,7 +202,8 @@ def test_a_move_stops_at_the_released_copy_of_a_rehearsal(old, new, tmp_path, re
     old["order"].start()
     old.run("export", *rehearsal, "--out", "move.jsonl")
     new.take("move.jsonl")
-    new.run("import", "--held", "release", "--yes")
+    if not rehearsal:
+        new.run("import", "--held", "release", "--yes")
     old.run("export", "--undo", "--yes")
     (tmp_path / "move.jsonl").unlink()
     old["order"].signal()
@@ -225,12 +226,16 @@ def test_a_move_stops_at_an_expired_child_that_its_parent_waits_for(old, new, pr
     old["child"].complete(task, END)
     assert export.wait() == 0
     first, parent, child, last = (tmp_path / "move.jsonl").read_text().splitlines(keepends=True)
-    child = re.sub(r'(?<=Time":")\d{4}', lambda year: str(int(year[0]) - 4), child)
+    child = re.sub(r'(?<=eventTime":")\d{4}', lambda year: str(int(year[0]) - 4), child)
     (tmp_path / "move.jsonl").write_text("".join([first, *[parent, child][::order], last]))
+    new[""].call("RegisterNamespace", workflow_execution_retention_period={"seconds": 86400})
     (problem,) = new.take("move.jsonl", code=1)["problems"]
-    assert problem["workflow_id"] == "child" and "raise the retention" in problem["message"] and new.holds("parent")
-    new[""].call("UpdateNamespace", config={"workflow_execution_retention_ttl": {"seconds": 5 * 365 * 86400}})
-    assert counts(new.take("move.jsonl")) == (1, 1, 0)
+    assert problem["workflow_id"] == "child" and "before the retention" in problem["message"] and new.holds("parent")
+    new.take("move.jsonl", "--undo", "--yes")
+    old.run("export", "--undo", "--yes")
+    old["parent"].history(having="child_workflow_execution_completed")
+    old.run("export", "--move", "--out", "again.jsonl")
+    wait_for("the import succeeds", lambda: processes.run("import", "--from", "again.jsonl", *new.flags)[0] == 0)
     new["parent"].history(having="child_workflow_execution_completed")
 
 

@@ -123,7 +123,7 @@ def test_an_expired_child_that_its_parent_waits_for_stops_the_import(move):
 
     with proxied(move, age) as proxy:
         (problem,) = move.report("--yes", code=1)["problems"]
-        assert problem["workflow_id"] == "child" and "raise the retention" in problem["message"] and FENCE not in proxy.methods
+        assert problem["workflow_id"] == "child" and "before the retention" in problem["message"] and FENCE not in proxy.methods
 
 
 def test_a_repetition_brings_new_schedules_and_leaves_what_was_changed_here(move):

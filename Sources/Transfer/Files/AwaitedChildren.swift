@@ -7,8 +7,10 @@ import RaftoralTemporalMessages
 /// Finds the children of a move that are too old to be stored, although their parents still wait for their results.
 /// Either of the two may come first, so a temporary file has both.
 struct AwaitedChildren {
+    /// Raising the retention would not help: what has expired in a namespace stays expired.
     static let problem =
-        "its parent waits for its result, but it ended before the retention of the namespace here: raise the retention"
+        "its parent waits for its result, but it ended before the retention of the namespace here: "
+        + "undo the move, let the parent get the result, and move again"
 
     private let database: StateDatabase
 

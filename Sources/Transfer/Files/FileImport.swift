@@ -165,7 +165,7 @@ package final class FileImport {
         if presentCount > 0 { report.warn("Runs that the cluster has already stay as they are: \(presentCount).") }
         if expiredCount > 0 {
             report.warn(
-                "Runs that ended before the namespace's retention are left out: \(expiredCount). Raise it to import them."
+                "Runs that ended before the namespace's retention are left out: \(expiredCount). A new namespace with a longer one takes them."
             )
         }
         if swiftCount > 0 {

@@ -9,6 +9,7 @@ import threading
 import time
 
 import grpc
+import raftoral_pb2
 import transfer_pb2 as transfer
 from grpc_proxy import Proxy
 from nodes import PATIENCE, leader_and_followers
@@ -92,6 +93,11 @@ class Faults:
                     return json.loads(self.command.out.text)
 
     def __call__(self, call):
+        if call.method == "Discover":
+            # A command that knows the leader's address sends half of its calls there.
+            answer = raftoral_pb2.DiscoveryResponse.FromString(call.begin().result())
+            answer.leader_address = ""
+            return answer
         if "ImportService" not in call.path:
             return None
         with self.lock:

@@ -66,6 +66,8 @@ EXCEPTIONS = {
     "the description of the run has these reset points": ["WorkflowExecutionStartedEventAttributes.prev_auto_reset_points"],
     "we serve the wait stage ADMITTED": ["UpdateWorkflowExecution: PERMISSION_DENIED"],
 }  # fmt: skip
+# A further attempt of a workflow task times out without an event.
+LOST_TASK = re.compile(r"instead of \['workflow_task_timed_out'|PollWorkflowTaskQueueResponse\.attempt is")
 # On a busy machine Temporal's server at times names the new version as the previous one, or never finishes a change of routing.
 # Then a new server plays the scene again, alone. Our own play is never repeated.
 REFERENCE_RACE = re.compile(r"SetWorkerDeployment\w+VersionResponse\.previous_\w*version|does not answer as expected")
@@ -126,7 +128,7 @@ def test_a_client_misses_nothing_that_temporal_sends(plays, processes, scene):
     found = problems(plays[scene][0].result, ours)
     for _ in range(REPLAY_COUNT):
         # A busy reference server can lose a task with its poll, which shifts all later events. Its next play has to match wholly.
-        has_lost_task = any("instead of ['workflow_task_timed_out'" in problem for problem in found)
+        has_lost_task = any(map(LOST_TASK.search, found))
         if has_lost_task or (found and all(map(REFERENCE_RACE.search, found))):
             found = problems(replay, ours)
     assert not found, "\n".join(found)

@@ -10,7 +10,7 @@ import RaftoralWorkflows
 
 /// Reads one page of an export, within one read transaction. A history only grows, so its rest can follow on later pages.
 final class ExportPage {
-    /// Runs of all namespaces that one page of an export looks at.
+    /// The runs that one page of an export scans, including those of other namespaces.
     private static let scannedCountMax: Int64 = 20_000
     /// The description and the buffered events of an exported run, with the heartbeat details of its activities.
     private static let descriptionByteCountMax = 3 << 20

@@ -44,7 +44,7 @@ struct FencedRun {
         return index != nil
     }
 
-    /// Returns why the run cannot continue, or nil once it does. `doubt` gets what an operator has to look at.
+    /// Returns why the run cannot resume, or nil once it has resumed. `doubt` receives warnings for the operator.
     func resume(_ context: TransferContext, doubt: (String) -> Void) async throws -> String? {
         guard let newest = try await source.describe(workflowID: execution.workflowID, runID: "")?.value,
             let current = newest.workflowExecutionInfo?.execution

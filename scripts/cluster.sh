@@ -11,7 +11,7 @@ fail() { printf 'cluster: %s\n' "$*" >&2; exit 1; }
 address() { echo "127.0.0.1:$1"; }
 ports() { cat "$root/ports" 2>/dev/null || fail "no cluster runs here: start one with 'make cluster'"; }
 # A process that has ended and that nobody has waited for yet (Z) does not run.
-is_alive() { [ -d "/proc/$1" ] && ! grep -qE '^State:\s+[ZX]' "/proc/$1/status" 2>/dev/null; }
+is_alive() { grep -qsE '^State:\s+[^ZX[:space:]]' "/proc/$1/status"; }
 is_running() { [ -f "$root/node-$1/pid" ] && is_alive "$(cat "$root/node-$1/pid")"; }
 
 launch() { # PORT FLAGS…
@@ -181,10 +181,10 @@ stop() {
     for port in $(ports); do
         is_running "$port" || continue
         pid=$(cat "$root/node-$port/pid")
-        kill -TERM "$pid"
+        # A node may end by itself at any moment.
+        kill -TERM "$pid" 2>/dev/null || true
         for _ in $(seq 100); do is_alive "$pid" || break; sleep 0.1; done
-        if is_alive "$pid"; then
-            kill -9 "$pid"
+        if is_alive "$pid" && kill -9 "$pid" 2>/dev/null; then
             say "✗ node at port $port had to be killed"
         else
             say "✓ node at port $port stopped"

@@ -97,6 +97,771 @@ void   raftoral__get_overview_response__free_unpacked
   assert(message->base.descriptor == &raftoral__get_overview_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__overall_summary__init
+                     (Raftoral__OverallSummary         *message)
+{
+  static const Raftoral__OverallSummary init_value = RAFTORAL__OVERALL_SUMMARY__INIT;
+  *message = init_value;
+}
+size_t raftoral__overall_summary__get_packed_size
+                     (const Raftoral__OverallSummary *message)
+{
+  assert(message->base.descriptor == &raftoral__overall_summary__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__overall_summary__pack
+                     (const Raftoral__OverallSummary *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__overall_summary__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__overall_summary__pack_to_buffer
+                     (const Raftoral__OverallSummary *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__overall_summary__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__OverallSummary *
+       raftoral__overall_summary__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__OverallSummary *)
+     protobuf_c_message_unpack (&raftoral__overall_summary__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__overall_summary__free_unpacked
+                     (Raftoral__OverallSummary *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__overall_summary__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__namespace_summary__init
+                     (Raftoral__NamespaceSummary         *message)
+{
+  static const Raftoral__NamespaceSummary init_value = RAFTORAL__NAMESPACE_SUMMARY__INIT;
+  *message = init_value;
+}
+size_t raftoral__namespace_summary__get_packed_size
+                     (const Raftoral__NamespaceSummary *message)
+{
+  assert(message->base.descriptor == &raftoral__namespace_summary__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__namespace_summary__pack
+                     (const Raftoral__NamespaceSummary *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__namespace_summary__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__namespace_summary__pack_to_buffer
+                     (const Raftoral__NamespaceSummary *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__namespace_summary__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__NamespaceSummary *
+       raftoral__namespace_summary__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__NamespaceSummary *)
+     protobuf_c_message_unpack (&raftoral__namespace_summary__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__namespace_summary__free_unpacked
+                     (Raftoral__NamespaceSummary *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__namespace_summary__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__failure_group__init
+                     (Raftoral__FailureGroup         *message)
+{
+  static const Raftoral__FailureGroup init_value = RAFTORAL__FAILURE_GROUP__INIT;
+  *message = init_value;
+}
+size_t raftoral__failure_group__get_packed_size
+                     (const Raftoral__FailureGroup *message)
+{
+  assert(message->base.descriptor == &raftoral__failure_group__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__failure_group__pack
+                     (const Raftoral__FailureGroup *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__failure_group__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__failure_group__pack_to_buffer
+                     (const Raftoral__FailureGroup *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__failure_group__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FailureGroup *
+       raftoral__failure_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FailureGroup *)
+     protobuf_c_message_unpack (&raftoral__failure_group__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__failure_group__free_unpacked
+                     (Raftoral__FailureGroup *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__failure_group__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__run_failure__init
+                     (Raftoral__RunFailure         *message)
+{
+  static const Raftoral__RunFailure init_value = RAFTORAL__RUN_FAILURE__INIT;
+  *message = init_value;
+}
+size_t raftoral__run_failure__get_packed_size
+                     (const Raftoral__RunFailure *message)
+{
+  assert(message->base.descriptor == &raftoral__run_failure__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__run_failure__pack
+                     (const Raftoral__RunFailure *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__run_failure__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__run_failure__pack_to_buffer
+                     (const Raftoral__RunFailure *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__run_failure__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RunFailure *
+       raftoral__run_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RunFailure *)
+     protobuf_c_message_unpack (&raftoral__run_failure__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__run_failure__free_unpacked
+                     (Raftoral__RunFailure *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__run_failure__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__get_failures_request__init
+                     (Raftoral__GetFailuresRequest         *message)
+{
+  static const Raftoral__GetFailuresRequest init_value = RAFTORAL__GET_FAILURES_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_failures_request__get_packed_size
+                     (const Raftoral__GetFailuresRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__get_failures_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_failures_request__pack
+                     (const Raftoral__GetFailuresRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_failures_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_failures_request__pack_to_buffer
+                     (const Raftoral__GetFailuresRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_failures_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetFailuresRequest *
+       raftoral__get_failures_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetFailuresRequest *)
+     protobuf_c_message_unpack (&raftoral__get_failures_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_failures_request__free_unpacked
+                     (Raftoral__GetFailuresRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_failures_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__get_failures_response__init
+                     (Raftoral__GetFailuresResponse         *message)
+{
+  static const Raftoral__GetFailuresResponse init_value = RAFTORAL__GET_FAILURES_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__get_failures_response__get_packed_size
+                     (const Raftoral__GetFailuresResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__get_failures_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__get_failures_response__pack
+                     (const Raftoral__GetFailuresResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__get_failures_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__get_failures_response__pack_to_buffer
+                     (const Raftoral__GetFailuresResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__get_failures_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__GetFailuresResponse *
+       raftoral__get_failures_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__GetFailuresResponse *)
+     protobuf_c_message_unpack (&raftoral__get_failures_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__get_failures_response__free_unpacked
+                     (Raftoral__GetFailuresResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__get_failures_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__search_workflows_request__init
+                     (Raftoral__SearchWorkflowsRequest         *message)
+{
+  static const Raftoral__SearchWorkflowsRequest init_value = RAFTORAL__SEARCH_WORKFLOWS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__search_workflows_request__get_packed_size
+                     (const Raftoral__SearchWorkflowsRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__search_workflows_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__search_workflows_request__pack
+                     (const Raftoral__SearchWorkflowsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__search_workflows_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__search_workflows_request__pack_to_buffer
+                     (const Raftoral__SearchWorkflowsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__search_workflows_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SearchWorkflowsRequest *
+       raftoral__search_workflows_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SearchWorkflowsRequest *)
+     protobuf_c_message_unpack (&raftoral__search_workflows_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__search_workflows_request__free_unpacked
+                     (Raftoral__SearchWorkflowsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__search_workflows_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__search_workflows_response__init
+                     (Raftoral__SearchWorkflowsResponse         *message)
+{
+  static const Raftoral__SearchWorkflowsResponse init_value = RAFTORAL__SEARCH_WORKFLOWS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__search_workflows_response__get_packed_size
+                     (const Raftoral__SearchWorkflowsResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__search_workflows_response__pack
+                     (const Raftoral__SearchWorkflowsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__search_workflows_response__pack_to_buffer
+                     (const Raftoral__SearchWorkflowsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__SearchWorkflowsResponse *
+       raftoral__search_workflows_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__SearchWorkflowsResponse *)
+     protobuf_c_message_unpack (&raftoral__search_workflows_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__search_workflows_response__free_unpacked
+                     (Raftoral__SearchWorkflowsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__search_workflows_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__plan_repair_request__init
+                     (Raftoral__PlanRepairRequest         *message)
+{
+  static const Raftoral__PlanRepairRequest init_value = RAFTORAL__PLAN_REPAIR_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__plan_repair_request__get_packed_size
+                     (const Raftoral__PlanRepairRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__plan_repair_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__plan_repair_request__pack
+                     (const Raftoral__PlanRepairRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__plan_repair_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__plan_repair_request__pack_to_buffer
+                     (const Raftoral__PlanRepairRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__plan_repair_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PlanRepairRequest *
+       raftoral__plan_repair_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PlanRepairRequest *)
+     protobuf_c_message_unpack (&raftoral__plan_repair_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__plan_repair_request__free_unpacked
+                     (Raftoral__PlanRepairRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__plan_repair_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__repair_plan__init
+                     (Raftoral__RepairPlan         *message)
+{
+  static const Raftoral__RepairPlan init_value = RAFTORAL__REPAIR_PLAN__INIT;
+  *message = init_value;
+}
+size_t raftoral__repair_plan__get_packed_size
+                     (const Raftoral__RepairPlan *message)
+{
+  assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__repair_plan__pack
+                     (const Raftoral__RepairPlan *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__repair_plan__pack_to_buffer
+                     (const Raftoral__RepairPlan *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RepairPlan *
+       raftoral__repair_plan__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RepairPlan *)
+     protobuf_c_message_unpack (&raftoral__repair_plan__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__repair_plan__free_unpacked
+                     (Raftoral__RepairPlan *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__repair_plan__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__repeated_step__init
+                     (Raftoral__RepeatedStep         *message)
+{
+  static const Raftoral__RepeatedStep init_value = RAFTORAL__REPEATED_STEP__INIT;
+  *message = init_value;
+}
+size_t raftoral__repeated_step__get_packed_size
+                     (const Raftoral__RepeatedStep *message)
+{
+  assert(message->base.descriptor == &raftoral__repeated_step__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__repeated_step__pack
+                     (const Raftoral__RepeatedStep *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__repeated_step__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__repeated_step__pack_to_buffer
+                     (const Raftoral__RepeatedStep *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__repeated_step__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RepeatedStep *
+       raftoral__repeated_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RepeatedStep *)
+     protobuf_c_message_unpack (&raftoral__repeated_step__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__repeated_step__free_unpacked
+                     (Raftoral__RepeatedStep *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__repeated_step__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__repair_run_request__init
+                     (Raftoral__RepairRunRequest         *message)
+{
+  static const Raftoral__RepairRunRequest init_value = RAFTORAL__REPAIR_RUN_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__repair_run_request__get_packed_size
+                     (const Raftoral__RepairRunRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__repair_run_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__repair_run_request__pack
+                     (const Raftoral__RepairRunRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__repair_run_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__repair_run_request__pack_to_buffer
+                     (const Raftoral__RepairRunRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__repair_run_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RepairRunRequest *
+       raftoral__repair_run_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RepairRunRequest *)
+     protobuf_c_message_unpack (&raftoral__repair_run_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__repair_run_request__free_unpacked
+                     (Raftoral__RepairRunRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__repair_run_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__repair_run_response__init
+                     (Raftoral__RepairRunResponse         *message)
+{
+  static const Raftoral__RepairRunResponse init_value = RAFTORAL__REPAIR_RUN_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__repair_run_response__get_packed_size
+                     (const Raftoral__RepairRunResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__repair_run_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__repair_run_response__pack
+                     (const Raftoral__RepairRunResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__repair_run_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__repair_run_response__pack_to_buffer
+                     (const Raftoral__RepairRunResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__repair_run_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__RepairRunResponse *
+       raftoral__repair_run_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__RepairRunResponse *)
+     protobuf_c_message_unpack (&raftoral__repair_run_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__repair_run_response__free_unpacked
+                     (Raftoral__RepairRunResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__repair_run_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__plan_batch_repair_request__init
+                     (Raftoral__PlanBatchRepairRequest         *message)
+{
+  static const Raftoral__PlanBatchRepairRequest init_value = RAFTORAL__PLAN_BATCH_REPAIR_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__plan_batch_repair_request__get_packed_size
+                     (const Raftoral__PlanBatchRepairRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__plan_batch_repair_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__plan_batch_repair_request__pack
+                     (const Raftoral__PlanBatchRepairRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__plan_batch_repair_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__plan_batch_repair_request__pack_to_buffer
+                     (const Raftoral__PlanBatchRepairRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__plan_batch_repair_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PlanBatchRepairRequest *
+       raftoral__plan_batch_repair_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PlanBatchRepairRequest *)
+     protobuf_c_message_unpack (&raftoral__plan_batch_repair_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__plan_batch_repair_request__free_unpacked
+                     (Raftoral__PlanBatchRepairRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__plan_batch_repair_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__plan_batch_repair_response__init
+                     (Raftoral__PlanBatchRepairResponse         *message)
+{
+  static const Raftoral__PlanBatchRepairResponse init_value = RAFTORAL__PLAN_BATCH_REPAIR_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__plan_batch_repair_response__get_packed_size
+                     (const Raftoral__PlanBatchRepairResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__plan_batch_repair_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__plan_batch_repair_response__pack
+                     (const Raftoral__PlanBatchRepairResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__plan_batch_repair_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__plan_batch_repair_response__pack_to_buffer
+                     (const Raftoral__PlanBatchRepairResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__plan_batch_repair_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__PlanBatchRepairResponse *
+       raftoral__plan_batch_repair_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__PlanBatchRepairResponse *)
+     protobuf_c_message_unpack (&raftoral__plan_batch_repair_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__plan_batch_repair_response__free_unpacked
+                     (Raftoral__PlanBatchRepairResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__plan_batch_repair_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__start_batch_repair_request__init
+                     (Raftoral__StartBatchRepairRequest         *message)
+{
+  static const Raftoral__StartBatchRepairRequest init_value = RAFTORAL__START_BATCH_REPAIR_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__start_batch_repair_request__get_packed_size
+                     (const Raftoral__StartBatchRepairRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_repair_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__start_batch_repair_request__pack
+                     (const Raftoral__StartBatchRepairRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_repair_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__start_batch_repair_request__pack_to_buffer
+                     (const Raftoral__StartBatchRepairRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_repair_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StartBatchRepairRequest *
+       raftoral__start_batch_repair_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StartBatchRepairRequest *)
+     protobuf_c_message_unpack (&raftoral__start_batch_repair_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__start_batch_repair_request__free_unpacked
+                     (Raftoral__StartBatchRepairRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__start_batch_repair_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__start_batch_repair_response__init
+                     (Raftoral__StartBatchRepairResponse         *message)
+{
+  static const Raftoral__StartBatchRepairResponse init_value = RAFTORAL__START_BATCH_REPAIR_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__start_batch_repair_response__get_packed_size
+                     (const Raftoral__StartBatchRepairResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__start_batch_repair_response__pack
+                     (const Raftoral__StartBatchRepairResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__start_batch_repair_response__pack_to_buffer
+                     (const Raftoral__StartBatchRepairResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StartBatchRepairResponse *
+       raftoral__start_batch_repair_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StartBatchRepairResponse *)
+     protobuf_c_message_unpack (&raftoral__start_batch_repair_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__start_batch_repair_response__free_unpacked
+                     (Raftoral__StartBatchRepairResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__namespace_usage__init
                      (Raftoral__NamespaceUsage         *message)
 {
@@ -1177,7 +1942,7 @@ void   raftoral__get_node_report_response__free_unpacked
   assert(message->base.descriptor == &raftoral__get_node_report_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__get_overview_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__get_overview_request__field_descriptors[3] =
 {
   {
     "namespace",
@@ -1203,15 +1968,28 @@ static const ProtobufCFieldDescriptor raftoral__get_overview_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "with_summary",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewRequest, with_summary),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_overview_request__field_indices_by_name[] = {
   1,   /* field[1] = all_namespaces */
   0,   /* field[0] = namespace */
+  2,   /* field[2] = with_summary */
 };
 static const ProtobufCIntRange raftoral__get_overview_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor =
 {
@@ -1221,14 +1999,14 @@ const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor =
   "Raftoral__GetOverviewRequest",
   "raftoral",
   sizeof(Raftoral__GetOverviewRequest),
-  2,
+  3,
   raftoral__get_overview_request__field_descriptors,
   raftoral__get_overview_request__field_indices_by_name,
   1,  raftoral__get_overview_request__number_ranges,
   (ProtobufCMessageInit) raftoral__get_overview_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[22] =
+static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_descriptors[26] =
 {
   {
     "health",
@@ -1494,14 +2272,65 @@ static const ProtobufCFieldDescriptor raftoral__get_overview_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "summary",
+    180,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, summary),
+    &raftoral__overall_summary__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failures",
+    181,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__GetOverviewResponse, n_failures),
+    offsetof(Raftoral__GetOverviewResponse, failures),
+    &raftoral__failure_group__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "omitted_failure_count",
+    182,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, omitted_failure_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failed_count",
+    183,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetOverviewResponse, failed_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__get_overview_response__field_indices_by_name[] = {
   2,   /* field[2] = cluster */
+  25,   /* field[25] = failed_count */
   18,   /* field[18] = failing_callback_count */
+  23,   /* field[23] = failures */
   0,   /* field[0] = health */
   13,   /* field[13] = learns_about_workers */
   14,   /* field[14] = namespaces */
   11,   /* field[11] = now_milliseconds */
+  24,   /* field[24] = omitted_failure_count */
   4,   /* field[4] = omitted_problem_count */
   7,   /* field[7] = omitted_type_count */
   3,   /* field[3] = problems */
@@ -1514,19 +2343,21 @@ static const unsigned raftoral__get_overview_response__field_indices_by_name[] =
   9,   /* field[9] = stuck_count */
   20,   /* field[20] = stuck_operation_count */
   10,   /* field[10] = stuck_query */
+  22,   /* field[22] = summary */
   6,   /* field[6] = types */
   21,   /* field[21] = usage */
   1,   /* field[1] = verdict */
   5,   /* field[5] = waiting */
 };
-static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[5 + 1] =
+static const ProtobufCIntRange raftoral__get_overview_response__number_ranges[6 + 1] =
 {
   { 1, 0 },
   { 70, 16 },
   { 90, 18 },
   { 95, 19 },
   { 170, 21 },
-  { 0, 22 }
+  { 180, 22 },
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
 {
@@ -1536,11 +2367,1391 @@ const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor =
   "Raftoral__GetOverviewResponse",
   "raftoral",
   sizeof(Raftoral__GetOverviewResponse),
-  22,
+  26,
   raftoral__get_overview_response__field_descriptors,
   raftoral__get_overview_response__field_indices_by_name,
-  5,  raftoral__get_overview_response__number_ranges,
+  6,  raftoral__get_overview_response__number_ranges,
   (ProtobufCMessageInit) raftoral__get_overview_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__overall_summary__field_descriptors[3] =
+{
+  {
+    "health",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OverallSummary, health),
+    &raftoral__health__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "verdict",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__OverallSummary, verdict),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__OverallSummary, n_namespaces),
+    offsetof(Raftoral__OverallSummary, namespaces),
+    &raftoral__namespace_summary__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__overall_summary__field_indices_by_name[] = {
+  0,   /* field[0] = health */
+  2,   /* field[2] = namespaces */
+  1,   /* field[1] = verdict */
+};
+static const ProtobufCIntRange raftoral__overall_summary__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__overall_summary__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.OverallSummary",
+  "OverallSummary",
+  "Raftoral__OverallSummary",
+  "raftoral",
+  sizeof(Raftoral__OverallSummary),
+  3,
+  raftoral__overall_summary__field_descriptors,
+  raftoral__overall_summary__field_indices_by_name,
+  1,  raftoral__overall_summary__number_ranges,
+  (ProtobufCMessageInit) raftoral__overall_summary__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__namespace_summary__field_descriptors[5] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceSummary, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "running_count",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceSummary, running_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stuck_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceSummary, stuck_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failed_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceSummary, failed_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "problem_count",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceSummary, problem_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__namespace_summary__field_indices_by_name[] = {
+  3,   /* field[3] = failed_count */
+  0,   /* field[0] = name */
+  4,   /* field[4] = problem_count */
+  1,   /* field[1] = running_count */
+  2,   /* field[2] = stuck_count */
+};
+static const ProtobufCIntRange raftoral__namespace_summary__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__namespace_summary__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.NamespaceSummary",
+  "NamespaceSummary",
+  "Raftoral__NamespaceSummary",
+  "raftoral",
+  sizeof(Raftoral__NamespaceSummary),
+  5,
+  raftoral__namespace_summary__field_descriptors,
+  raftoral__namespace_summary__field_indices_by_name,
+  1,  raftoral__namespace_summary__number_ranges,
+  (ProtobufCMessageInit) raftoral__namespace_summary__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__failure_group__field_descriptors[7] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureGroup, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_type",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureGroup, workflow_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureGroup, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureGroup, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_milliseconds",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureGroup, first_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_milliseconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureGroup, last_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "newest",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureGroup, newest),
+    &raftoral__run_failure__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__failure_group__field_indices_by_name[] = {
+  2,   /* field[2] = count */
+  4,   /* field[4] = first_milliseconds */
+  5,   /* field[5] = last_milliseconds */
+  0,   /* field[0] = namespace */
+  6,   /* field[6] = newest */
+  3,   /* field[3] = query */
+  1,   /* field[1] = workflow_type */
+};
+static const ProtobufCIntRange raftoral__failure_group__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__failure_group__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FailureGroup",
+  "FailureGroup",
+  "Raftoral__FailureGroup",
+  "raftoral",
+  sizeof(Raftoral__FailureGroup),
+  7,
+  raftoral__failure_group__field_descriptors,
+  raftoral__failure_group__field_indices_by_name,
+  1,  raftoral__failure_group__number_ranges,
+  (ProtobufCMessageInit) raftoral__failure_group__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__run_failure__field_descriptors[8] =
+{
+  {
+    "run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "summary",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, summary),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "step",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, step),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cause",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, cause),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failure_message",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, failure_message),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reset_run_id",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RunFailure, reset_run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__run_failure__field_indices_by_name[] = {
+  4,   /* field[4] = cause */
+  5,   /* field[5] = failure_message */
+  6,   /* field[6] = query */
+  7,   /* field[7] = reset_run_id */
+  0,   /* field[0] = run_id */
+  3,   /* field[3] = step */
+  2,   /* field[2] = summary */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__run_failure__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor raftoral__run_failure__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RunFailure",
+  "RunFailure",
+  "Raftoral__RunFailure",
+  "raftoral",
+  sizeof(Raftoral__RunFailure),
+  8,
+  raftoral__run_failure__field_descriptors,
+  raftoral__run_failure__field_indices_by_name,
+  1,  raftoral__run_failure__number_ranges,
+  (ProtobufCMessageInit) raftoral__run_failure__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_failures_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__GetFailuresRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_ids",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__GetFailuresRequest, n_run_ids),
+    offsetof(Raftoral__GetFailuresRequest, run_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_failures_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = run_ids */
+};
+static const ProtobufCIntRange raftoral__get_failures_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__get_failures_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetFailuresRequest",
+  "GetFailuresRequest",
+  "Raftoral__GetFailuresRequest",
+  "raftoral",
+  sizeof(Raftoral__GetFailuresRequest),
+  2,
+  raftoral__get_failures_request__field_descriptors,
+  raftoral__get_failures_request__field_indices_by_name,
+  1,  raftoral__get_failures_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_failures_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__get_failures_response__field_descriptors[1] =
+{
+  {
+    "failures",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__GetFailuresResponse, n_failures),
+    offsetof(Raftoral__GetFailuresResponse, failures),
+    &raftoral__run_failure__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__get_failures_response__field_indices_by_name[] = {
+  0,   /* field[0] = failures */
+};
+static const ProtobufCIntRange raftoral__get_failures_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__get_failures_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.GetFailuresResponse",
+  "GetFailuresResponse",
+  "Raftoral__GetFailuresResponse",
+  "raftoral",
+  sizeof(Raftoral__GetFailuresResponse),
+  1,
+  raftoral__get_failures_response__field_descriptors,
+  raftoral__get_failures_response__field_indices_by_name,
+  1,  raftoral__get_failures_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__get_failures_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__search_workflows_request__field_descriptors[2] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SearchWorkflowsRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "text",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SearchWorkflowsRequest, text),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__search_workflows_request__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = text */
+};
+static const ProtobufCIntRange raftoral__search_workflows_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__search_workflows_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SearchWorkflowsRequest",
+  "SearchWorkflowsRequest",
+  "Raftoral__SearchWorkflowsRequest",
+  "raftoral",
+  sizeof(Raftoral__SearchWorkflowsRequest),
+  2,
+  raftoral__search_workflows_request__field_descriptors,
+  raftoral__search_workflows_request__field_indices_by_name,
+  1,  raftoral__search_workflows_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__search_workflows_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__search_workflows_response__field_descriptors[4] =
+{
+  {
+    "workflow_ids",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__SearchWorkflowsResponse, n_workflow_ids),
+    offsetof(Raftoral__SearchWorkflowsResponse, workflow_ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SearchWorkflowsResponse, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_partial",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__SearchWorkflowsResponse, is_partial),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "other_queries",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__SearchWorkflowsResponse, n_other_queries),
+    offsetof(Raftoral__SearchWorkflowsResponse, other_queries),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__search_workflows_response__field_indices_by_name[] = {
+  2,   /* field[2] = is_partial */
+  3,   /* field[3] = other_queries */
+  1,   /* field[1] = query */
+  0,   /* field[0] = workflow_ids */
+};
+static const ProtobufCIntRange raftoral__search_workflows_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__search_workflows_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.SearchWorkflowsResponse",
+  "SearchWorkflowsResponse",
+  "Raftoral__SearchWorkflowsResponse",
+  "raftoral",
+  sizeof(Raftoral__SearchWorkflowsResponse),
+  4,
+  raftoral__search_workflows_response__field_descriptors,
+  raftoral__search_workflows_response__field_indices_by_name,
+  1,  raftoral__search_workflows_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__search_workflows_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__plan_repair_request__field_descriptors[4] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanRepairRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanRepairRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanRepairRequest, run),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "allows_repeats",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanRepairRequest, allows_repeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__plan_repair_request__field_indices_by_name[] = {
+  3,   /* field[3] = allows_repeats */
+  0,   /* field[0] = namespace */
+  2,   /* field[2] = run */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__plan_repair_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PlanRepairRequest",
+  "PlanRepairRequest",
+  "Raftoral__PlanRepairRequest",
+  "raftoral",
+  sizeof(Raftoral__PlanRepairRequest),
+  4,
+  raftoral__plan_repair_request__field_descriptors,
+  raftoral__plan_repair_request__field_indices_by_name,
+  1,  raftoral__plan_repair_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__plan_repair_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__repair_plan__field_descriptors[10] =
+{
+  {
+    "workflow_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "obstacle",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, obstacle),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "summary",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, summary),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "event_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "fault_event_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, fault_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "repeated_steps",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__RepairPlan, n_repeated_steps),
+    offsetof(Raftoral__RepairPlan, repeated_steps),
+    &raftoral__repeated_step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kept_step_count",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, kept_step_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "warnings",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__RepairPlan, n_warnings),
+    offsetof(Raftoral__RepairPlan, warnings),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "needs_repeats",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairPlan, needs_repeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__repair_plan__field_indices_by_name[] = {
+  4,   /* field[4] = event_id */
+  5,   /* field[5] = fault_event_id */
+  7,   /* field[7] = kept_step_count */
+  9,   /* field[9] = needs_repeats */
+  2,   /* field[2] = obstacle */
+  6,   /* field[6] = repeated_steps */
+  1,   /* field[1] = run_id */
+  3,   /* field[3] = summary */
+  8,   /* field[8] = warnings */
+  0,   /* field[0] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__repair_plan__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RepairPlan",
+  "RepairPlan",
+  "Raftoral__RepairPlan",
+  "raftoral",
+  sizeof(Raftoral__RepairPlan),
+  10,
+  raftoral__repair_plan__field_descriptors,
+  raftoral__repair_plan__field_indices_by_name,
+  1,  raftoral__repair_plan__number_ranges,
+  (ProtobufCMessageInit) raftoral__repair_plan__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__repeated_step__field_descriptors[4] =
+{
+  {
+    "kind",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepeatedStep, kind),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepeatedStep, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outcome",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepeatedStep, outcome),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepeatedStep, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__repeated_step__field_indices_by_name[] = {
+  3,   /* field[3] = count */
+  0,   /* field[0] = kind */
+  1,   /* field[1] = name */
+  2,   /* field[2] = outcome */
+};
+static const ProtobufCIntRange raftoral__repeated_step__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__repeated_step__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RepeatedStep",
+  "RepeatedStep",
+  "Raftoral__RepeatedStep",
+  "raftoral",
+  sizeof(Raftoral__RepeatedStep),
+  4,
+  raftoral__repeated_step__field_descriptors,
+  raftoral__repeated_step__field_indices_by_name,
+  1,  raftoral__repeated_step__number_ranges,
+  (ProtobufCMessageInit) raftoral__repeated_step__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__repair_run_request__field_descriptors[7] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workflow_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, workflow_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "run",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, run),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "allows_repeats",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, allows_repeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunRequest, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__repair_run_request__field_indices_by_name[] = {
+  3,   /* field[3] = allows_repeats */
+  5,   /* field[5] = identity */
+  0,   /* field[0] = namespace */
+  4,   /* field[4] = reason */
+  6,   /* field[6] = request_id */
+  2,   /* field[2] = run */
+  1,   /* field[1] = workflow_id */
+};
+static const ProtobufCIntRange raftoral__repair_run_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__repair_run_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RepairRunRequest",
+  "RepairRunRequest",
+  "Raftoral__RepairRunRequest",
+  "raftoral",
+  sizeof(Raftoral__RepairRunRequest),
+  7,
+  raftoral__repair_run_request__field_descriptors,
+  raftoral__repair_run_request__field_indices_by_name,
+  1,  raftoral__repair_run_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__repair_run_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__repair_run_response__field_descriptors[2] =
+{
+  {
+    "run_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunResponse, run_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "plan",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__RepairRunResponse, plan),
+    &raftoral__repair_plan__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__repair_run_response__field_indices_by_name[] = {
+  1,   /* field[1] = plan */
+  0,   /* field[0] = run_id */
+};
+static const ProtobufCIntRange raftoral__repair_run_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__repair_run_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.RepairRunResponse",
+  "RepairRunResponse",
+  "Raftoral__RepairRunResponse",
+  "raftoral",
+  sizeof(Raftoral__RepairRunResponse),
+  2,
+  raftoral__repair_run_response__field_descriptors,
+  raftoral__repair_run_response__field_indices_by_name,
+  1,  raftoral__repair_run_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__repair_run_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_request__field_descriptors[3] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "allows_repeats",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairRequest, allows_repeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__plan_batch_repair_request__field_indices_by_name[] = {
+  2,   /* field[2] = allows_repeats */
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = query */
+};
+static const ProtobufCIntRange raftoral__plan_batch_repair_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PlanBatchRepairRequest",
+  "PlanBatchRepairRequest",
+  "Raftoral__PlanBatchRepairRequest",
+  "raftoral",
+  sizeof(Raftoral__PlanBatchRepairRequest),
+  3,
+  raftoral__plan_batch_repair_request__field_descriptors,
+  raftoral__plan_batch_repair_request__field_indices_by_name,
+  1,  raftoral__plan_batch_repair_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__plan_batch_repair_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__plan_batch_repair_response__field_descriptors[5] =
+{
+  {
+    "count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairResponse, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "plans",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__PlanBatchRepairResponse, n_plans),
+    offsetof(Raftoral__PlanBatchRepairResponse, plans),
+    &raftoral__repair_plan__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "repairable_count",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanBatchRepairResponse, repairable_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "repeated_steps",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__PlanBatchRepairResponse, n_repeated_steps),
+    offsetof(Raftoral__PlanBatchRepairResponse, repeated_steps),
+    &raftoral__repeated_step__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "warnings",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raftoral__PlanBatchRepairResponse, n_warnings),
+    offsetof(Raftoral__PlanBatchRepairResponse, warnings),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__plan_batch_repair_response__field_indices_by_name[] = {
+  0,   /* field[0] = count */
+  1,   /* field[1] = plans */
+  2,   /* field[2] = repairable_count */
+  3,   /* field[3] = repeated_steps */
+  4,   /* field[4] = warnings */
+};
+static const ProtobufCIntRange raftoral__plan_batch_repair_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__plan_batch_repair_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.PlanBatchRepairResponse",
+  "PlanBatchRepairResponse",
+  "Raftoral__PlanBatchRepairResponse",
+  "raftoral",
+  sizeof(Raftoral__PlanBatchRepairResponse),
+  5,
+  raftoral__plan_batch_repair_response__field_descriptors,
+  raftoral__plan_batch_repair_response__field_indices_by_name,
+  1,  raftoral__plan_batch_repair_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__plan_batch_repair_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__start_batch_repair_request__field_descriptors[7] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "allows_repeats",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, allows_repeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "job_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs_per_second",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_DOUBLE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchRepairRequest, runs_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__start_batch_repair_request__field_indices_by_name[] = {
+  2,   /* field[2] = allows_repeats */
+  5,   /* field[5] = identity */
+  3,   /* field[3] = job_id */
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = query */
+  4,   /* field[4] = reason */
+  6,   /* field[6] = runs_per_second */
+};
+static const ProtobufCIntRange raftoral__start_batch_repair_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__start_batch_repair_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StartBatchRepairRequest",
+  "StartBatchRepairRequest",
+  "Raftoral__StartBatchRepairRequest",
+  "raftoral",
+  sizeof(Raftoral__StartBatchRepairRequest),
+  7,
+  raftoral__start_batch_repair_request__field_descriptors,
+  raftoral__start_batch_repair_request__field_indices_by_name,
+  1,  raftoral__start_batch_repair_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__start_batch_repair_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__start_batch_repair_response__field_descriptors NULL
+#define raftoral__start_batch_repair_response__field_indices_by_name NULL
+#define raftoral__start_batch_repair_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__start_batch_repair_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StartBatchRepairResponse",
+  "StartBatchRepairResponse",
+  "Raftoral__StartBatchRepairResponse",
+  "raftoral",
+  sizeof(Raftoral__StartBatchRepairResponse),
+  0,
+  raftoral__start_batch_repair_response__field_descriptors,
+  raftoral__start_batch_repair_response__field_indices_by_name,
+  0,  raftoral__start_batch_repair_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__start_batch_repair_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__namespace_usage__field_descriptors[5] =
@@ -4012,22 +6223,26 @@ const ProtobufCEnumDescriptor raftoral__health__descriptor =
   raftoral__health__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[6] =
+static const ProtobufCMethodDescriptor raftoral__diagnosis_service__method_descriptors[8] =
 {
   { "GetOverview", &raftoral__get_overview_request__descriptor, &raftoral__get_overview_response__descriptor },
   { "GetWaits", &raftoral__get_waits_request__descriptor, &raftoral__get_waits_response__descriptor },
   { "ListQueues", &raftoral__list_queues_request__descriptor, &raftoral__list_queues_response__descriptor },
   { "ResendCallbacks", &raftoral__resend_callbacks_request__descriptor, &raftoral__resend_callbacks_response__descriptor },
+  { "GetFailures", &raftoral__get_failures_request__descriptor, &raftoral__get_failures_response__descriptor },
+  { "SearchWorkflows", &raftoral__search_workflows_request__descriptor, &raftoral__search_workflows_response__descriptor },
   { "GetPollers", &raftoral__get_pollers_request__descriptor, &raftoral__get_pollers_response__descriptor },
   { "GetNodeReport", &raftoral__get_node_report_request__descriptor, &raftoral__get_node_report_response__descriptor },
 };
 const unsigned raftoral__diagnosis_service__method_indices_by_name[] = {
-  5,        /* GetNodeReport */
+  4,        /* GetFailures */
+  7,        /* GetNodeReport */
   0,        /* GetOverview */
-  4,        /* GetPollers */
+  6,        /* GetPollers */
   1,        /* GetWaits */
   2,        /* ListQueues */
-  3         /* ResendCallbacks */
+  3,        /* ResendCallbacks */
+  5         /* SearchWorkflows */
 };
 const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor =
 {
@@ -4036,7 +6251,7 @@ const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor =
   "DiagnosisService",
   "Raftoral__DiagnosisService",
   "raftoral",
-  6,
+  8,
   raftoral__diagnosis_service__method_descriptors,
   raftoral__diagnosis_service__method_indices_by_name
 };
@@ -4072,13 +6287,29 @@ void raftoral__diagnosis_service__resend_callbacks(ProtobufCService *service,
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__diagnosis_service__get_failures(ProtobufCService *service,
+                                               const Raftoral__GetFailuresRequest *input,
+                                               Raftoral__GetFailuresResponse_Closure closure,
+                                               void *closure_data)
+{
+  assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__diagnosis_service__search_workflows(ProtobufCService *service,
+                                                   const Raftoral__SearchWorkflowsRequest *input,
+                                                   Raftoral__SearchWorkflowsResponse_Closure closure,
+                                                   void *closure_data)
+{
+  assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
                                               const Raftoral__GetPollersRequest *input,
                                               Raftoral__GetPollersResponse_Closure closure,
                                               void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   const Raftoral__GetNodeReportRequest *input,
@@ -4086,12 +6317,75 @@ void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   void *closure_data)
 {
   assert(service->descriptor == &raftoral__diagnosis_service__descriptor);
-  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *service,
                                         Raftoral__DiagnosisService_ServiceDestroy destroy)
 {
   protobuf_c_service_generated_init (&service->base,
                                      &raftoral__diagnosis_service__descriptor,
+                                     (ProtobufCServiceDestroy) destroy);
+}
+static const ProtobufCMethodDescriptor raftoral__repair_service__method_descriptors[4] =
+{
+  { "PlanRepair", &raftoral__plan_repair_request__descriptor, &raftoral__repair_plan__descriptor },
+  { "RepairRun", &raftoral__repair_run_request__descriptor, &raftoral__repair_run_response__descriptor },
+  { "PlanBatchRepair", &raftoral__plan_batch_repair_request__descriptor, &raftoral__plan_batch_repair_response__descriptor },
+  { "StartBatchRepair", &raftoral__start_batch_repair_request__descriptor, &raftoral__start_batch_repair_response__descriptor },
+};
+const unsigned raftoral__repair_service__method_indices_by_name[] = {
+  2,        /* PlanBatchRepair */
+  0,        /* PlanRepair */
+  1,        /* RepairRun */
+  3         /* StartBatchRepair */
+};
+const ProtobufCServiceDescriptor raftoral__repair_service__descriptor =
+{
+  PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC,
+  "raftoral.RepairService",
+  "RepairService",
+  "Raftoral__RepairService",
+  "raftoral",
+  4,
+  raftoral__repair_service__method_descriptors,
+  raftoral__repair_service__method_indices_by_name
+};
+void raftoral__repair_service__plan_repair(ProtobufCService *service,
+                                           const Raftoral__PlanRepairRequest *input,
+                                           Raftoral__RepairPlan_Closure closure,
+                                           void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__repair_run(ProtobufCService *service,
+                                          const Raftoral__RepairRunRequest *input,
+                                          Raftoral__RepairRunResponse_Closure closure,
+                                          void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__plan_batch_repair(ProtobufCService *service,
+                                                 const Raftoral__PlanBatchRepairRequest *input,
+                                                 Raftoral__PlanBatchRepairResponse_Closure closure,
+                                                 void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__start_batch_repair(ProtobufCService *service,
+                                                  const Raftoral__StartBatchRepairRequest *input,
+                                                  Raftoral__StartBatchRepairResponse_Closure closure,
+                                                  void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
+                                     Raftoral__RepairService_ServiceDestroy destroy)
+{
+  protobuf_c_service_generated_init (&service->base,
+                                     &raftoral__repair_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }

@@ -170,10 +170,13 @@ public struct GetOverviewRequest: WireMessage {
     public var namespace: String
     /// That the caller may read.
     public var allNamespaces: Bool
+    /// Adds `summary` to the overview of one namespace.
+    public var withSummary: Bool
 
-    public init(namespace: String = "", allNamespaces: Bool = false) {
+    public init(namespace: String = "", allNamespaces: Bool = false, withSummary: Bool = false) {
         self.namespace = namespace
         self.allNamespaces = allNamespaces
+        self.withSummary = withSummary
     }
 }
 
@@ -193,10 +196,12 @@ extension GetOverviewRequest: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetOverviewRequest.namespace"),
-            allNamespaces: raw.pointee.all_namespaces != 0)
+            allNamespaces: raw.pointee.all_namespaces != 0,
+            withSummary: raw.pointee.with_summary != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.withSummary { writer.varint(3, self.withSummary ? 1 : 0) }
         if self.allNamespaces { writer.varint(2, self.allNamespaces ? 1 : 0) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
@@ -240,8 +245,16 @@ public struct GetOverviewResponse: WireMessage {
     public var role: String
     /// None: the request is for all namespaces.
     public var usage: NamespaceUsage?
+    /// With `with_summary` or `all_namespaces`.
+    public var summary: OverallSummary?
+    /// The group with the newest failure first.
+    public var failures: [FailureGroup]
+    /// Of groups.
+    public var omittedFailureCount: UInt32
+    /// The runs of all groups.
+    public var failedCount: UInt64
 
-    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "", usage: NamespaceUsage? = nil) {
+    public init(health: Health = .unspecified, verdict: String = "", cluster: ClusterReport, problems: [WorkflowProblem] = [], omittedProblemCount: UInt32 = 0, waiting: [WaitCount] = [], types: [TypeReport] = [], omittedTypeCount: UInt32 = 0, runningCount: UInt64 = 0, stuckCount: UInt64 = 0, stuckQuery: String = "", nowMilliseconds: Int64 = 0, stateMilliseconds: Int64 = 0, learnsAboutWorkers: Bool = false, namespaces: [String] = [], runningActivityCount: UInt64 = 0, stuckActivityCount: UInt64 = 0, failingCallbackCount: UInt64 = 0, runningOperationCount: UInt64 = 0, stuckOperationCount: UInt64 = 0, role: String = "", usage: NamespaceUsage? = nil, summary: OverallSummary? = nil, failures: [FailureGroup] = [], omittedFailureCount: UInt32 = 0, failedCount: UInt64 = 0) {
         self.health = health
         self.verdict = verdict
         self.cluster = cluster
@@ -264,6 +277,10 @@ public struct GetOverviewResponse: WireMessage {
         self.stuckOperationCount = stuckOperationCount
         self.role = role
         self.usage = usage
+        self.summary = summary
+        self.failures = failures
+        self.omittedFailureCount = omittedFailureCount
+        self.failedCount = failedCount
     }
 }
 
@@ -303,10 +320,18 @@ extension GetOverviewResponse: ProtobufMessage {
             runningOperationCount: raw.pointee.running_operation_count,
             stuckOperationCount: raw.pointee.stuck_operation_count,
             role: try FieldReader.text(raw.pointee.role, "raftoral.GetOverviewResponse.role"),
-            usage: try FieldReader.message(raw.pointee.usage))
+            usage: try FieldReader.message(raw.pointee.usage),
+            summary: try FieldReader.message(raw.pointee.summary),
+            failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetOverviewResponse.failures") },
+            omittedFailureCount: raw.pointee.omitted_failure_count,
+            failedCount: raw.pointee.failed_count)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.failedCount != 0 { writer.varint(183, UInt64(truncatingIfNeeded: self.failedCount)) }
+        if self.omittedFailureCount != 0 { writer.varint(182, UInt64(truncatingIfNeeded: self.omittedFailureCount)) }
+        for element in self.failures.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(181, since: mark) } }
+        if let value = self.summary { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if let value = self.usage { do { let mark = writer.count; value.write(to: &writer); writer.header(170, since: mark) } }
         if self.stuckOperationCount != 0 { writer.varint(96, UInt64(truncatingIfNeeded: self.stuckOperationCount)) }
         if self.runningOperationCount != 0 { writer.varint(95, UInt64(truncatingIfNeeded: self.runningOperationCount)) }
@@ -329,6 +354,805 @@ extension GetOverviewResponse: ProtobufMessage {
         do { let mark = writer.count; self.cluster.write(to: &writer); writer.header(3, since: mark) }
         if !self.verdict.isEmpty { writer.text(2, self.verdict) }
         if self.health.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.health.rawValue)) }
+    }
+}
+
+/// The verdict on all namespaces that the caller may read.
+public struct OverallSummary: WireMessage {
+    /// Of the cluster and the workflows together.
+    public var health: Health
+    /// "50 workflows are stuck.".
+    public var verdict: String
+    /// By name.
+    public var namespaces: [NamespaceSummary]
+
+    public init(health: Health = .unspecified, verdict: String = "", namespaces: [NamespaceSummary] = []) {
+        self.health = health
+        self.verdict = verdict
+        self.namespaces = namespaces
+    }
+}
+
+extension OverallSummary: ProtobufMessage {
+    public typealias Raw = Raftoral__OverallSummary
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__overall_summary__init(raw) }
+    public static var protobufName: StaticString { "raftoral.OverallSummary" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__overall_summary__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            health: Health(rawValue: Int32(truncatingIfNeeded: raw.pointee.health.rawValue)),
+            verdict: try FieldReader.text(raw.pointee.verdict, "raftoral.OverallSummary.verdict"),
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.OverallSummary.namespaces") })
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.verdict.isEmpty { writer.text(2, self.verdict) }
+        if self.health.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.health.rawValue)) }
+    }
+}
+
+public struct NamespaceSummary: WireMessage {
+    public var name: String
+    /// Workflows, standalone activities and standalone Nexus operations.
+    public var runningCount: UInt64
+    /// Likewise.
+    public var stuckCount: UInt64
+    /// The runs of its failure groups.
+    public var failedCount: UInt64
+    /// Not 0: the namespace needs attention.
+    public var problemCount: UInt32
+
+    public init(name: String = "", runningCount: UInt64 = 0, stuckCount: UInt64 = 0, failedCount: UInt64 = 0, problemCount: UInt32 = 0) {
+        self.name = name
+        self.runningCount = runningCount
+        self.stuckCount = stuckCount
+        self.failedCount = failedCount
+        self.problemCount = problemCount
+    }
+}
+
+extension NamespaceSummary: ProtobufMessage {
+    public typealias Raw = Raftoral__NamespaceSummary
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__namespace_summary__init(raw) }
+    public static var protobufName: StaticString { "raftoral.NamespaceSummary" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__namespace_summary__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            name: try FieldReader.text(raw.pointee.name, "raftoral.NamespaceSummary.name"),
+            runningCount: raw.pointee.running_count,
+            stuckCount: raw.pointee.stuck_count,
+            failedCount: raw.pointee.failed_count,
+            problemCount: raw.pointee.problem_count)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.problemCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.problemCount)) }
+        if self.failedCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.failedCount)) }
+        if self.stuckCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.stuckCount)) }
+        if self.runningCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.runningCount)) }
+        if !self.name.isEmpty { writer.text(1, self.name) }
+    }
+}
+
+/// Runs of one type that have failed or timed out in the same way, and that no reset or retry has continued.
+public struct FailureGroup: WireMessage {
+    public var namespace: String
+    public var type: String
+    public var count: UInt64
+    /// A filter for its runs, also in a batch repair.
+    public var query: String
+    public var firstMilliseconds: Int64
+    public var lastMilliseconds: Int64
+    /// Its summary is the title of the group.
+    public var newest: RunFailure
+
+    public init(namespace: String = "", type: String = "", count: UInt64 = 0, query: String = "", firstMilliseconds: Int64 = 0, lastMilliseconds: Int64 = 0, newest: RunFailure) {
+        self.namespace = namespace
+        self.type = type
+        self.count = count
+        self.query = query
+        self.firstMilliseconds = firstMilliseconds
+        self.lastMilliseconds = lastMilliseconds
+        self.newest = newest
+    }
+}
+
+extension FailureGroup: ProtobufMessage {
+    public typealias Raw = Raftoral__FailureGroup
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__failure_group__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FailureGroup" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__failure_group__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FailureGroup.namespace"),
+            type: try FieldReader.text(raw.pointee.workflow_type, "raftoral.FailureGroup.workflow_type"),
+            count: raw.pointee.count,
+            query: try FieldReader.text(raw.pointee.query, "raftoral.FailureGroup.query"),
+            firstMilliseconds: raw.pointee.first_milliseconds,
+            lastMilliseconds: raw.pointee.last_milliseconds,
+            newest: try FieldReader.messageOrBlank(raw.pointee.newest))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        do { let mark = writer.count; self.newest.write(to: &writer); writer.header(7, since: mark) }
+        if self.lastMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.lastMilliseconds)) }
+        if self.firstMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.firstMilliseconds)) }
+        if !self.query.isEmpty { writer.text(4, self.query) }
+        if self.count != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.count)) }
+        if !self.type.isEmpty { writer.text(2, self.type) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct RunFailure: WireMessage {
+    /// As Temporal's API has it.
+    public var runID: String
+    public var workflowID: String
+    /// Activity charge failed: BankDown "the bank answers 503".
+    public var summary: String
+    /// The type of the activity or child, or the Nexus operation; empty: none is named.
+    public var step: String
+    /// The type of the failure, or timeout.
+    public var cause: String
+    /// Its first line.
+    public var failureMessage: String
+    /// A filter for its group; empty: the run is in none.
+    public var query: String
+    /// The run that a reset has made of it.
+    public var resetRunID: String
+
+    public init(runID: String = "", workflowID: String = "", summary: String = "", step: String = "", cause: String = "", failureMessage: String = "", query: String = "", resetRunID: String = "") {
+        self.runID = runID
+        self.workflowID = workflowID
+        self.summary = summary
+        self.step = step
+        self.cause = cause
+        self.failureMessage = failureMessage
+        self.query = query
+        self.resetRunID = resetRunID
+    }
+}
+
+extension RunFailure: ProtobufMessage {
+    public typealias Raw = Raftoral__RunFailure
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__run_failure__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RunFailure" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__run_failure__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.RunFailure.run_id"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.RunFailure.workflow_id"),
+            summary: try FieldReader.text(raw.pointee.summary, "raftoral.RunFailure.summary"),
+            step: try FieldReader.text(raw.pointee.step, "raftoral.RunFailure.step"),
+            cause: try FieldReader.text(raw.pointee.cause, "raftoral.RunFailure.cause"),
+            failureMessage: try FieldReader.text(raw.pointee.failure_message, "raftoral.RunFailure.failure_message"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.RunFailure.query"),
+            resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.RunFailure.reset_run_id"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.resetRunID.isEmpty { writer.text(8, self.resetRunID) }
+        if !self.query.isEmpty { writer.text(7, self.query) }
+        if !self.failureMessage.isEmpty { writer.text(6, self.failureMessage) }
+        if !self.cause.isEmpty { writer.text(5, self.cause) }
+        if !self.step.isEmpty { writer.text(4, self.step) }
+        if !self.summary.isEmpty { writer.text(3, self.summary) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
+    }
+}
+
+public struct GetFailuresRequest: WireMessage {
+    public var namespace: String
+    /// As either API has them; at most 1000.
+    public var runIDs: [String]
+
+    public init(namespace: String = "", runIDs: [String] = []) {
+        self.namespace = namespace
+        self.runIDs = runIDs
+    }
+}
+
+extension GetFailuresRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__GetFailuresRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_failures_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetFailuresRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_failures_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetFailuresRequest.namespace"),
+            runIDs: try FieldReader.list(raw.pointee.n_run_ids, raw.pointee.run_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetFailuresRequest.run_ids") })
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        for element in self.runIDs.reversed() { writer.text(2, element) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct GetFailuresResponse: WireMessage {
+    /// In the order of the request, with its ids, and without the runs that have no failure.
+    public var failures: [RunFailure]
+
+    public init(failures: [RunFailure] = []) {
+        self.failures = failures
+    }
+}
+
+extension GetFailuresResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__GetFailuresResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__get_failures_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.GetFailuresResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__get_failures_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetFailuresResponse.failures") })
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        for element in self.failures.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
+    }
+}
+
+public struct SearchWorkflowsRequest: WireMessage {
+    public var namespace: String
+    /// A part of a workflow id, in any case of ASCII letters, or the start of a run id.
+    public var text: String
+
+    public init(namespace: String = "", text: String = "") {
+        self.namespace = namespace
+        self.text = text
+    }
+}
+
+extension SearchWorkflowsRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__SearchWorkflowsRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__search_workflows_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SearchWorkflowsRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__search_workflows_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SearchWorkflowsRequest.namespace"),
+            text: try FieldReader.text(raw.pointee.text, "raftoral.SearchWorkflowsRequest.text"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.text.isEmpty { writer.text(2, self.text) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct SearchWorkflowsResponse: WireMessage {
+    /// At most 100.
+    public var workflowIDs: [String]
+    /// A filter for their runs; empty: no id matches.
+    public var query: String
+    /// Further ids may match.
+    public var isPartial: Bool
+    /// Filters for workflow types that contain the text, and for attributes that equal it.
+    public var otherQueries: [String]
+
+    public init(workflowIDs: [String] = [], query: String = "", isPartial: Bool = false, otherQueries: [String] = []) {
+        self.workflowIDs = workflowIDs
+        self.query = query
+        self.isPartial = isPartial
+        self.otherQueries = otherQueries
+    }
+}
+
+extension SearchWorkflowsResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__SearchWorkflowsResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__search_workflows_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.SearchWorkflowsResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__search_workflows_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowIDs: try FieldReader.list(raw.pointee.n_workflow_ids, raw.pointee.workflow_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.SearchWorkflowsResponse.workflow_ids") },
+            query: try FieldReader.text(raw.pointee.query, "raftoral.SearchWorkflowsResponse.query"),
+            isPartial: raw.pointee.is_partial != 0,
+            otherQueries: try FieldReader.list(raw.pointee.n_other_queries, raw.pointee.other_queries) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.SearchWorkflowsResponse.other_queries") })
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        for element in self.otherQueries.reversed() { writer.text(4, element) }
+        if self.isPartial { writer.varint(3, self.isPartial ? 1 : 0) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        for element in self.workflowIDs.reversed() { writer.text(1, element) }
+    }
+}
+
+public struct PlanRepairRequest: WireMessage {
+    public var namespace: String
+    public var workflowID: String
+    /// Its id, as either API has it; empty: the newest run of the workflow.
+    public var run: String
+    /// Steps before the fault may run again where no point avoids that.
+    public var allowsRepeats: Bool
+
+    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false) {
+        self.namespace = namespace
+        self.workflowID = workflowID
+        self.run = run
+        self.allowsRepeats = allowsRepeats
+    }
+}
+
+extension PlanRepairRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__PlanRepairRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__plan_repair_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PlanRepairRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__plan_repair_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.PlanRepairRequest.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.PlanRepairRequest.workflow_id"),
+            run: try FieldReader.text(raw.pointee.run, "raftoral.PlanRepairRequest.run"),
+            allowsRepeats: raw.pointee.allows_repeats != 0)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.allowsRepeats { writer.varint(4, self.allowsRepeats ? 1 : 0) }
+        if !self.run.isEmpty { writer.text(3, self.run) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct RepairPlan: WireMessage {
+    public var workflowID: String
+    /// As Temporal's API has it.
+    public var runID: String
+    /// Why the run cannot be repaired, and what to do; empty: it can.
+    public var obstacle: String
+    /// "Retry from activity charge, which failed.".
+    public var summary: String
+    /// The new run keeps the events before this one, which need not end a workflow task.
+    public var eventID: Int64
+    public var faultEventID: Int64
+    /// What will run again, also in children; at most 100 names.
+    public var repeatedSteps: [RepeatedStep]
+    /// Completed steps that will not run again.
+    public var keptStepCount: UInt64
+    /// A sentence or two each.
+    public var warnings: [String]
+    /// Steps before the fault would run again: an obstacle without `allows_repeats`.
+    public var needsRepeats: Bool
+
+    public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false) {
+        self.workflowID = workflowID
+        self.runID = runID
+        self.obstacle = obstacle
+        self.summary = summary
+        self.eventID = eventID
+        self.faultEventID = faultEventID
+        self.repeatedSteps = repeatedSteps
+        self.keptStepCount = keptStepCount
+        self.warnings = warnings
+        self.needsRepeats = needsRepeats
+    }
+}
+
+extension RepairPlan: ProtobufMessage {
+    public typealias Raw = Raftoral__RepairPlan
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__repair_plan__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RepairPlan" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__repair_plan__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.RepairPlan.workflow_id"),
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.RepairPlan.run_id"),
+            obstacle: try FieldReader.text(raw.pointee.obstacle, "raftoral.RepairPlan.obstacle"),
+            summary: try FieldReader.text(raw.pointee.summary, "raftoral.RepairPlan.summary"),
+            eventID: raw.pointee.event_id,
+            faultEventID: raw.pointee.fault_event_id,
+            repeatedSteps: try FieldReader.list(raw.pointee.n_repeated_steps, raw.pointee.repeated_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RepairPlan.repeated_steps") },
+            keptStepCount: raw.pointee.kept_step_count,
+            warnings: try FieldReader.list(raw.pointee.n_warnings, raw.pointee.warnings) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.RepairPlan.warnings") },
+            needsRepeats: raw.pointee.needs_repeats != 0)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.needsRepeats { writer.varint(10, self.needsRepeats ? 1 : 0) }
+        for element in self.warnings.reversed() { writer.text(9, element) }
+        if self.keptStepCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.keptStepCount)) }
+        for element in self.repeatedSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
+        if self.faultEventID != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.faultEventID)) }
+        if self.eventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.eventID)) }
+        if !self.summary.isEmpty { writer.text(4, self.summary) }
+        if !self.obstacle.isEmpty { writer.text(3, self.obstacle) }
+        if !self.runID.isEmpty { writer.text(2, self.runID) }
+        if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
+    }
+}
+
+public struct RepeatedStep: WireMessage {
+    /// Activity, local activity, child workflow, Nexus operation, signal, cancellation.
+    public var kind: String
+    public var name: String
+    /// In the old run: failed, completed, unfinished.
+    public var outcome: String
+    public var count: UInt64
+
+    public init(kind: String = "", name: String = "", outcome: String = "", count: UInt64 = 0) {
+        self.kind = kind
+        self.name = name
+        self.outcome = outcome
+        self.count = count
+    }
+}
+
+extension RepeatedStep: ProtobufMessage {
+    public typealias Raw = Raftoral__RepeatedStep
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__repeated_step__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RepeatedStep" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__repeated_step__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            kind: try FieldReader.text(raw.pointee.kind, "raftoral.RepeatedStep.kind"),
+            name: try FieldReader.text(raw.pointee.name, "raftoral.RepeatedStep.name"),
+            outcome: try FieldReader.text(raw.pointee.outcome, "raftoral.RepeatedStep.outcome"),
+            count: raw.pointee.count)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.count != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.count)) }
+        if !self.outcome.isEmpty { writer.text(3, self.outcome) }
+        if !self.name.isEmpty { writer.text(2, self.name) }
+        if !self.kind.isEmpty { writer.text(1, self.kind) }
+    }
+}
+
+public struct RepairRunRequest: WireMessage {
+    public var namespace: String
+    public var workflowID: String
+    /// As in PlanRepairRequest.
+    public var run: String
+    public var allowsRepeats: Bool
+    public var reason: String
+    public var identity: String
+    /// A repeated call with the same id returns the same run.
+    public var requestID: String
+
+    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, reason: String = "", identity: String = "", requestID: String = "") {
+        self.namespace = namespace
+        self.workflowID = workflowID
+        self.run = run
+        self.allowsRepeats = allowsRepeats
+        self.reason = reason
+        self.identity = identity
+        self.requestID = requestID
+    }
+}
+
+extension RepairRunRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__RepairRunRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__repair_run_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RepairRunRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__repair_run_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.RepairRunRequest.namespace"),
+            workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.RepairRunRequest.workflow_id"),
+            run: try FieldReader.text(raw.pointee.run, "raftoral.RepairRunRequest.run"),
+            allowsRepeats: raw.pointee.allows_repeats != 0,
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.RepairRunRequest.reason"),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.RepairRunRequest.identity"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.RepairRunRequest.request_id"))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(7, self.requestID) }
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.reason.isEmpty { writer.text(5, self.reason) }
+        if self.allowsRepeats { writer.varint(4, self.allowsRepeats ? 1 : 0) }
+        if !self.run.isEmpty { writer.text(3, self.run) }
+        if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct RepairRunResponse: WireMessage {
+    /// Of the new run, as Temporal's API has it.
+    public var runID: String
+    /// None: the call was a repetition.
+    public var plan: RepairPlan?
+
+    public init(runID: String = "", plan: RepairPlan? = nil) {
+        self.runID = runID
+        self.plan = plan
+    }
+}
+
+extension RepairRunResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__RepairRunResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__repair_run_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.RepairRunResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__repair_run_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            runID: try FieldReader.text(raw.pointee.run_id, "raftoral.RepairRunResponse.run_id"),
+            plan: try FieldReader.message(raw.pointee.plan))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if let value = self.plan { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
+        if !self.runID.isEmpty { writer.text(1, self.runID) }
+    }
+}
+
+public struct PlanBatchRepairRequest: WireMessage {
+    public var namespace: String
+    /// A filter; for chosen runs, RunId IN (…).
+    public var query: String
+    public var allowsRepeats: Bool
+
+    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false) {
+        self.namespace = namespace
+        self.query = query
+        self.allowsRepeats = allowsRepeats
+    }
+}
+
+extension PlanBatchRepairRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__PlanBatchRepairRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__plan_batch_repair_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PlanBatchRepairRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__plan_batch_repair_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.PlanBatchRepairRequest.namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.PlanBatchRepairRequest.query"),
+            allowsRepeats: raw.pointee.allows_repeats != 0)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.allowsRepeats { writer.varint(3, self.allowsRepeats ? 1 : 0) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct PlanBatchRepairResponse: WireMessage {
+    /// Of the runs that the job would take.
+    public var count: UInt64
+    /// Of the first ones, at most 200; the next fields sum them up.
+    public var plans: [RepairPlan]
+    public var repairableCount: UInt64
+    public var repeatedSteps: [RepeatedStep]
+    public var warnings: [String]
+
+    public init(count: UInt64 = 0, plans: [RepairPlan] = [], repairableCount: UInt64 = 0, repeatedSteps: [RepeatedStep] = [], warnings: [String] = []) {
+        self.count = count
+        self.plans = plans
+        self.repairableCount = repairableCount
+        self.repeatedSteps = repeatedSteps
+        self.warnings = warnings
+    }
+}
+
+extension PlanBatchRepairResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__PlanBatchRepairResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__plan_batch_repair_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.PlanBatchRepairResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__plan_batch_repair_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            count: raw.pointee.count,
+            plans: try FieldReader.list(raw.pointee.n_plans, raw.pointee.plans) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.PlanBatchRepairResponse.plans") },
+            repairableCount: raw.pointee.repairable_count,
+            repeatedSteps: try FieldReader.list(raw.pointee.n_repeated_steps, raw.pointee.repeated_steps) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.PlanBatchRepairResponse.repeated_steps") },
+            warnings: try FieldReader.list(raw.pointee.n_warnings, raw.pointee.warnings) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairResponse.warnings") })
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        for element in self.warnings.reversed() { writer.text(5, element) }
+        for element in self.repeatedSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        if self.repairableCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.repairableCount)) }
+        for element in self.plans.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
+        if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
+    }
+}
+
+public struct StartBatchRepairRequest: WireMessage {
+    public var namespace: String
+    public var query: String
+    public var allowsRepeats: Bool
+    public var jobID: String
+    public var reason: String
+    public var identity: String
+    /// 0: the default of batch jobs.
+    public var runsPerSecond: Double
+
+    public init(namespace: String = "", query: String = "", allowsRepeats: Bool = false, jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0) {
+        self.namespace = namespace
+        self.query = query
+        self.allowsRepeats = allowsRepeats
+        self.jobID = jobID
+        self.reason = reason
+        self.identity = identity
+        self.runsPerSecond = runsPerSecond
+    }
+}
+
+extension StartBatchRepairRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__StartBatchRepairRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__start_batch_repair_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StartBatchRepairRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__start_batch_repair_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.StartBatchRepairRequest.namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.StartBatchRepairRequest.query"),
+            allowsRepeats: raw.pointee.allows_repeats != 0,
+            jobID: try FieldReader.text(raw.pointee.job_id, "raftoral.StartBatchRepairRequest.job_id"),
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.StartBatchRepairRequest.reason"),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.StartBatchRepairRequest.identity"),
+            runsPerSecond: raw.pointee.runs_per_second)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.runsPerSecond != 0 { writer.fixed64(7, self.runsPerSecond.bitPattern) }
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.reason.isEmpty { writer.text(5, self.reason) }
+        if !self.jobID.isEmpty { writer.text(4, self.jobID) }
+        if self.allowsRepeats { writer.varint(3, self.allowsRepeats ? 1 : 0) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct StartBatchRepairResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension StartBatchRepairResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__StartBatchRepairResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__start_batch_repair_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StartBatchRepairResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__start_batch_repair_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func write(to writer: inout FieldWriter) {
     }
 }
 
@@ -1588,6 +2412,8 @@ public enum DiagnosisServicePath {
     public static let getWaits = "/raftoral.DiagnosisService/GetWaits"
     public static let listQueues = "/raftoral.DiagnosisService/ListQueues"
     public static let resendCallbacks = "/raftoral.DiagnosisService/ResendCallbacks"
+    public static let getFailures = "/raftoral.DiagnosisService/GetFailures"
+    public static let searchWorkflows = "/raftoral.DiagnosisService/SearchWorkflows"
     public static let getPollers = "/raftoral.DiagnosisService/GetPollers"
     public static let getNodeReport = "/raftoral.DiagnosisService/GetNodeReport"
 }
@@ -1616,6 +2442,18 @@ extension ResendCallbacksRequest: MethodRequest {
     package var requestedNamespace: String { namespace }
 }
 
+extension GetFailuresRequest: MethodRequest {
+    package typealias Answer = GetFailuresResponse
+    package static var methodPath: String { DiagnosisServicePath.getFailures }
+    package var requestedNamespace: String { namespace }
+}
+
+extension SearchWorkflowsRequest: MethodRequest {
+    package typealias Answer = SearchWorkflowsResponse
+    package static var methodPath: String { DiagnosisServicePath.searchWorkflows }
+    package var requestedNamespace: String { namespace }
+}
+
 extension GetPollersRequest: MethodRequest {
     package typealias Answer = GetPollersResponse
     package static var methodPath: String { DiagnosisServicePath.getPollers }
@@ -1624,4 +2462,36 @@ extension GetPollersRequest: MethodRequest {
 extension GetNodeReportRequest: MethodRequest {
     package typealias Answer = GetNodeReportResponse
     package static var methodPath: String { DiagnosisServicePath.getNodeReport }
+}
+
+/// The paths of `raftoral.RepairService`.
+public enum RepairServicePath {
+    public static let planRepair = "/raftoral.RepairService/PlanRepair"
+    public static let repairRun = "/raftoral.RepairService/RepairRun"
+    public static let planBatchRepair = "/raftoral.RepairService/PlanBatchRepair"
+    public static let startBatchRepair = "/raftoral.RepairService/StartBatchRepair"
+}
+
+extension PlanRepairRequest: MethodRequest {
+    package typealias Answer = RepairPlan
+    package static var methodPath: String { RepairServicePath.planRepair }
+    package var requestedNamespace: String { namespace }
+}
+
+extension RepairRunRequest: MethodRequest {
+    package typealias Answer = RepairRunResponse
+    package static var methodPath: String { RepairServicePath.repairRun }
+    package var requestedNamespace: String { namespace }
+}
+
+extension PlanBatchRepairRequest: MethodRequest {
+    package typealias Answer = PlanBatchRepairResponse
+    package static var methodPath: String { RepairServicePath.planBatchRepair }
+    package var requestedNamespace: String { namespace }
+}
+
+extension StartBatchRepairRequest: MethodRequest {
+    package typealias Answer = StartBatchRepairResponse
+    package static var methodPath: String { RepairServicePath.startBatchRepair }
+    package var requestedNamespace: String { namespace }
 }

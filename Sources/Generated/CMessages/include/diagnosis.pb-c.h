@@ -17,6 +17,23 @@ PROTOBUF_C__BEGIN_DECLS
 
 typedef struct Raftoral__GetOverviewRequest Raftoral__GetOverviewRequest;
 typedef struct Raftoral__GetOverviewResponse Raftoral__GetOverviewResponse;
+typedef struct Raftoral__OverallSummary Raftoral__OverallSummary;
+typedef struct Raftoral__NamespaceSummary Raftoral__NamespaceSummary;
+typedef struct Raftoral__FailureGroup Raftoral__FailureGroup;
+typedef struct Raftoral__RunFailure Raftoral__RunFailure;
+typedef struct Raftoral__GetFailuresRequest Raftoral__GetFailuresRequest;
+typedef struct Raftoral__GetFailuresResponse Raftoral__GetFailuresResponse;
+typedef struct Raftoral__SearchWorkflowsRequest Raftoral__SearchWorkflowsRequest;
+typedef struct Raftoral__SearchWorkflowsResponse Raftoral__SearchWorkflowsResponse;
+typedef struct Raftoral__PlanRepairRequest Raftoral__PlanRepairRequest;
+typedef struct Raftoral__RepairPlan Raftoral__RepairPlan;
+typedef struct Raftoral__RepeatedStep Raftoral__RepeatedStep;
+typedef struct Raftoral__RepairRunRequest Raftoral__RepairRunRequest;
+typedef struct Raftoral__RepairRunResponse Raftoral__RepairRunResponse;
+typedef struct Raftoral__PlanBatchRepairRequest Raftoral__PlanBatchRepairRequest;
+typedef struct Raftoral__PlanBatchRepairResponse Raftoral__PlanBatchRepairResponse;
+typedef struct Raftoral__StartBatchRepairRequest Raftoral__StartBatchRepairRequest;
+typedef struct Raftoral__StartBatchRepairResponse Raftoral__StartBatchRepairResponse;
 typedef struct Raftoral__NamespaceUsage Raftoral__NamespaceUsage;
 typedef struct Raftoral__Problem Raftoral__Problem;
 typedef struct Raftoral__WaitCount Raftoral__WaitCount;
@@ -173,10 +190,14 @@ struct  Raftoral__GetOverviewRequest
    * that the caller may read
    */
   protobuf_c_boolean all_namespaces;
+  /*
+   * adds `summary` to the overview of one namespace
+   */
+  protobuf_c_boolean with_summary;
 };
 #define RAFTORAL__GET_OVERVIEW_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_overview_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__GetOverviewResponse
@@ -253,10 +274,399 @@ struct  Raftoral__GetOverviewResponse
    * none: the request is for all namespaces
    */
   Raftoral__NamespaceUsage *usage;
+  /*
+   * with `with_summary` or `all_namespaces`
+   */
+  Raftoral__OverallSummary *summary;
+  /*
+   * the group with the newest failure first
+   */
+  size_t n_failures;
+  Raftoral__FailureGroup **failures;
+  /*
+   * of groups
+   */
+  uint32_t omitted_failure_count;
+  /*
+   * the runs of all groups
+   */
+  uint64_t failed_count;
 };
 #define RAFTORAL__GET_OVERVIEW_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_overview_response__descriptor) \
-    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL }
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, NULL, NULL, 0,NULL, 0, 0 }
+
+
+/*
+ * The verdict on all namespaces that the caller may read.
+ */
+struct  Raftoral__OverallSummary
+{
+  ProtobufCMessage base;
+  /*
+   * of the cluster and the workflows together
+   */
+  Raftoral__Health health;
+  /*
+   * "50 workflows are stuck."
+   */
+  char *verdict;
+  /*
+   * by name
+   */
+  size_t n_namespaces;
+  Raftoral__NamespaceSummary **namespaces;
+};
+#define RAFTORAL__OVERALL_SUMMARY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__overall_summary__descriptor) \
+    , RAFTORAL__HEALTH__HEALTH_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Raftoral__NamespaceSummary
+{
+  ProtobufCMessage base;
+  char *name;
+  /*
+   * workflows, standalone activities and standalone Nexus operations
+   */
+  uint64_t running_count;
+  /*
+   * likewise
+   */
+  uint64_t stuck_count;
+  /*
+   * the runs of its failure groups
+   */
+  uint64_t failed_count;
+  /*
+   * not 0: the namespace needs attention
+   */
+  uint32_t problem_count;
+};
+#define RAFTORAL__NAMESPACE_SUMMARY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_summary__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+
+
+/*
+ * Runs of one type that have failed or timed out in the same way, and that no reset or retry has continued.
+ */
+struct  Raftoral__FailureGroup
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *workflow_type;
+  uint64_t count;
+  /*
+   * a filter for its runs, also in a batch repair
+   */
+  char *query;
+  int64_t first_milliseconds;
+  int64_t last_milliseconds;
+  /*
+   * its summary is the title of the group
+   */
+  Raftoral__RunFailure *newest;
+};
+#define RAFTORAL__FAILURE_GROUP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__failure_group__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, NULL }
+
+
+struct  Raftoral__RunFailure
+{
+  ProtobufCMessage base;
+  /*
+   * as Temporal's API has it
+   */
+  char *run_id;
+  char *workflow_id;
+  /*
+   * Activity charge failed: BankDown "the bank answers 503"
+   */
+  char *summary;
+  /*
+   * the type of the activity or child, or the Nexus operation; empty: none is named
+   */
+  char *step;
+  /*
+   * the type of the failure, or timeout
+   */
+  char *cause;
+  /*
+   * its first line
+   */
+  char *failure_message;
+  /*
+   * a filter for its group; empty: the run is in none
+   */
+  char *query;
+  /*
+   * the run that a reset has made of it
+   */
+  char *reset_run_id;
+};
+#define RAFTORAL__RUN_FAILURE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__run_failure__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__GetFailuresRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  /*
+   * as either API has them; at most 1000
+   */
+  size_t n_run_ids;
+  char **run_ids;
+};
+#define RAFTORAL__GET_FAILURES_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_failures_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Raftoral__GetFailuresResponse
+{
+  ProtobufCMessage base;
+  /*
+   * in the order of the request, with its ids, and without the runs that have no failure
+   */
+  size_t n_failures;
+  Raftoral__RunFailure **failures;
+};
+#define RAFTORAL__GET_FAILURES_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__get_failures_response__descriptor) \
+    , 0,NULL }
+
+
+struct  Raftoral__SearchWorkflowsRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  /*
+   * a part of a workflow id, in any case of ASCII letters, or the start of a run id
+   */
+  char *text;
+};
+#define RAFTORAL__SEARCH_WORKFLOWS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__search_workflows_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__SearchWorkflowsResponse
+{
+  ProtobufCMessage base;
+  /*
+   * at most 100
+   */
+  size_t n_workflow_ids;
+  char **workflow_ids;
+  /*
+   * a filter for their runs; empty: no id matches
+   */
+  char *query;
+  /*
+   * further ids may match
+   */
+  protobuf_c_boolean is_partial;
+  /*
+   * filters for workflow types that contain the text, and for attributes that equal it
+   */
+  size_t n_other_queries;
+  char **other_queries;
+};
+#define RAFTORAL__SEARCH_WORKFLOWS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__search_workflows_response__descriptor) \
+    , 0,NULL, (char *)protobuf_c_empty_string, 0, 0,NULL }
+
+
+struct  Raftoral__PlanRepairRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *workflow_id;
+  /*
+   * its id, as either API has it; empty: the newest run of the workflow
+   */
+  char *run;
+  /*
+   * steps before the fault may run again where no point avoids that
+   */
+  protobuf_c_boolean allows_repeats;
+};
+#define RAFTORAL__PLAN_REPAIR_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_repair_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__RepairPlan
+{
+  ProtobufCMessage base;
+  char *workflow_id;
+  /*
+   * as Temporal's API has it
+   */
+  char *run_id;
+  /*
+   * why the run cannot be repaired, and what to do; empty: it can
+   */
+  char *obstacle;
+  /*
+   * "Retry from activity charge, which failed."
+   */
+  char *summary;
+  /*
+   * the new run keeps the events before this one, which need not end a workflow task
+   */
+  int64_t event_id;
+  int64_t fault_event_id;
+  /*
+   * what will run again, also in children; at most 100 names
+   */
+  size_t n_repeated_steps;
+  Raftoral__RepeatedStep **repeated_steps;
+  /*
+   * completed steps that will not run again
+   */
+  uint64_t kept_step_count;
+  /*
+   * a sentence or two each
+   */
+  size_t n_warnings;
+  char **warnings;
+  /*
+   * steps before the fault would run again: an obstacle without `allows_repeats`
+   */
+  protobuf_c_boolean needs_repeats;
+};
+#define RAFTORAL__REPAIR_PLAN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_plan__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0,NULL, 0 }
+
+
+struct  Raftoral__RepeatedStep
+{
+  ProtobufCMessage base;
+  /*
+   * activity, local activity, child workflow, Nexus operation, signal, cancellation
+   */
+  char *kind;
+  char *name;
+  /*
+   * in the old run: failed, completed, unfinished
+   */
+  char *outcome;
+  uint64_t count;
+};
+#define RAFTORAL__REPEATED_STEP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__repeated_step__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__RepairRunRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *workflow_id;
+  /*
+   * as in PlanRepairRequest
+   */
+  char *run;
+  protobuf_c_boolean allows_repeats;
+  char *reason;
+  char *identity;
+  /*
+   * a repeated call with the same id returns the same run
+   */
+  char *request_id;
+};
+#define RAFTORAL__REPAIR_RUN_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_run_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__RepairRunResponse
+{
+  ProtobufCMessage base;
+  /*
+   * of the new run, as Temporal's API has it
+   */
+  char *run_id;
+  /*
+   * none: the call was a repetition
+   */
+  Raftoral__RepairPlan *plan;
+};
+#define RAFTORAL__REPAIR_RUN_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__repair_run_response__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Raftoral__PlanBatchRepairRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  /*
+   * a filter; for chosen runs, RunId IN (…)
+   */
+  char *query;
+  protobuf_c_boolean allows_repeats;
+};
+#define RAFTORAL__PLAN_BATCH_REPAIR_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_batch_repair_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__PlanBatchRepairResponse
+{
+  ProtobufCMessage base;
+  /*
+   * of the runs that the job would take
+   */
+  uint64_t count;
+  /*
+   * of the first ones, at most 200; the next fields sum them up
+   */
+  size_t n_plans;
+  Raftoral__RepairPlan **plans;
+  uint64_t repairable_count;
+  size_t n_repeated_steps;
+  Raftoral__RepeatedStep **repeated_steps;
+  size_t n_warnings;
+  char **warnings;
+};
+#define RAFTORAL__PLAN_BATCH_REPAIR_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_batch_repair_response__descriptor) \
+    , 0, 0,NULL, 0, 0,NULL, 0,NULL }
+
+
+struct  Raftoral__StartBatchRepairRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  char *query;
+  protobuf_c_boolean allows_repeats;
+  char *job_id;
+  char *reason;
+  char *identity;
+  /*
+   * 0: the default of batch jobs
+   */
+  double runs_per_second;
+};
+#define RAFTORAL__START_BATCH_REPAIR_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_repair_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__StartBatchRepairResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__START_BATCH_REPAIR_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_repair_response__descriptor) \
+     }
 
 
 /*
@@ -852,6 +1262,329 @@ Raftoral__GetOverviewResponse *
 void   raftoral__get_overview_response__free_unpacked
                      (Raftoral__GetOverviewResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__OverallSummary methods */
+void   raftoral__overall_summary__init
+                     (Raftoral__OverallSummary         *message);
+size_t raftoral__overall_summary__get_packed_size
+                     (const Raftoral__OverallSummary   *message);
+size_t raftoral__overall_summary__pack
+                     (const Raftoral__OverallSummary   *message,
+                      uint8_t             *out);
+size_t raftoral__overall_summary__pack_to_buffer
+                     (const Raftoral__OverallSummary   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__OverallSummary *
+       raftoral__overall_summary__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__overall_summary__free_unpacked
+                     (Raftoral__OverallSummary *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__NamespaceSummary methods */
+void   raftoral__namespace_summary__init
+                     (Raftoral__NamespaceSummary         *message);
+size_t raftoral__namespace_summary__get_packed_size
+                     (const Raftoral__NamespaceSummary   *message);
+size_t raftoral__namespace_summary__pack
+                     (const Raftoral__NamespaceSummary   *message,
+                      uint8_t             *out);
+size_t raftoral__namespace_summary__pack_to_buffer
+                     (const Raftoral__NamespaceSummary   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__NamespaceSummary *
+       raftoral__namespace_summary__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__namespace_summary__free_unpacked
+                     (Raftoral__NamespaceSummary *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FailureGroup methods */
+void   raftoral__failure_group__init
+                     (Raftoral__FailureGroup         *message);
+size_t raftoral__failure_group__get_packed_size
+                     (const Raftoral__FailureGroup   *message);
+size_t raftoral__failure_group__pack
+                     (const Raftoral__FailureGroup   *message,
+                      uint8_t             *out);
+size_t raftoral__failure_group__pack_to_buffer
+                     (const Raftoral__FailureGroup   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FailureGroup *
+       raftoral__failure_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__failure_group__free_unpacked
+                     (Raftoral__FailureGroup *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RunFailure methods */
+void   raftoral__run_failure__init
+                     (Raftoral__RunFailure         *message);
+size_t raftoral__run_failure__get_packed_size
+                     (const Raftoral__RunFailure   *message);
+size_t raftoral__run_failure__pack
+                     (const Raftoral__RunFailure   *message,
+                      uint8_t             *out);
+size_t raftoral__run_failure__pack_to_buffer
+                     (const Raftoral__RunFailure   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RunFailure *
+       raftoral__run_failure__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__run_failure__free_unpacked
+                     (Raftoral__RunFailure *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GetFailuresRequest methods */
+void   raftoral__get_failures_request__init
+                     (Raftoral__GetFailuresRequest         *message);
+size_t raftoral__get_failures_request__get_packed_size
+                     (const Raftoral__GetFailuresRequest   *message);
+size_t raftoral__get_failures_request__pack
+                     (const Raftoral__GetFailuresRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__get_failures_request__pack_to_buffer
+                     (const Raftoral__GetFailuresRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetFailuresRequest *
+       raftoral__get_failures_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_failures_request__free_unpacked
+                     (Raftoral__GetFailuresRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__GetFailuresResponse methods */
+void   raftoral__get_failures_response__init
+                     (Raftoral__GetFailuresResponse         *message);
+size_t raftoral__get_failures_response__get_packed_size
+                     (const Raftoral__GetFailuresResponse   *message);
+size_t raftoral__get_failures_response__pack
+                     (const Raftoral__GetFailuresResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__get_failures_response__pack_to_buffer
+                     (const Raftoral__GetFailuresResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__GetFailuresResponse *
+       raftoral__get_failures_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__get_failures_response__free_unpacked
+                     (Raftoral__GetFailuresResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SearchWorkflowsRequest methods */
+void   raftoral__search_workflows_request__init
+                     (Raftoral__SearchWorkflowsRequest         *message);
+size_t raftoral__search_workflows_request__get_packed_size
+                     (const Raftoral__SearchWorkflowsRequest   *message);
+size_t raftoral__search_workflows_request__pack
+                     (const Raftoral__SearchWorkflowsRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__search_workflows_request__pack_to_buffer
+                     (const Raftoral__SearchWorkflowsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SearchWorkflowsRequest *
+       raftoral__search_workflows_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__search_workflows_request__free_unpacked
+                     (Raftoral__SearchWorkflowsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__SearchWorkflowsResponse methods */
+void   raftoral__search_workflows_response__init
+                     (Raftoral__SearchWorkflowsResponse         *message);
+size_t raftoral__search_workflows_response__get_packed_size
+                     (const Raftoral__SearchWorkflowsResponse   *message);
+size_t raftoral__search_workflows_response__pack
+                     (const Raftoral__SearchWorkflowsResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__search_workflows_response__pack_to_buffer
+                     (const Raftoral__SearchWorkflowsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__SearchWorkflowsResponse *
+       raftoral__search_workflows_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__search_workflows_response__free_unpacked
+                     (Raftoral__SearchWorkflowsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PlanRepairRequest methods */
+void   raftoral__plan_repair_request__init
+                     (Raftoral__PlanRepairRequest         *message);
+size_t raftoral__plan_repair_request__get_packed_size
+                     (const Raftoral__PlanRepairRequest   *message);
+size_t raftoral__plan_repair_request__pack
+                     (const Raftoral__PlanRepairRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__plan_repair_request__pack_to_buffer
+                     (const Raftoral__PlanRepairRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PlanRepairRequest *
+       raftoral__plan_repair_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__plan_repair_request__free_unpacked
+                     (Raftoral__PlanRepairRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RepairPlan methods */
+void   raftoral__repair_plan__init
+                     (Raftoral__RepairPlan         *message);
+size_t raftoral__repair_plan__get_packed_size
+                     (const Raftoral__RepairPlan   *message);
+size_t raftoral__repair_plan__pack
+                     (const Raftoral__RepairPlan   *message,
+                      uint8_t             *out);
+size_t raftoral__repair_plan__pack_to_buffer
+                     (const Raftoral__RepairPlan   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RepairPlan *
+       raftoral__repair_plan__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__repair_plan__free_unpacked
+                     (Raftoral__RepairPlan *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RepeatedStep methods */
+void   raftoral__repeated_step__init
+                     (Raftoral__RepeatedStep         *message);
+size_t raftoral__repeated_step__get_packed_size
+                     (const Raftoral__RepeatedStep   *message);
+size_t raftoral__repeated_step__pack
+                     (const Raftoral__RepeatedStep   *message,
+                      uint8_t             *out);
+size_t raftoral__repeated_step__pack_to_buffer
+                     (const Raftoral__RepeatedStep   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RepeatedStep *
+       raftoral__repeated_step__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__repeated_step__free_unpacked
+                     (Raftoral__RepeatedStep *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RepairRunRequest methods */
+void   raftoral__repair_run_request__init
+                     (Raftoral__RepairRunRequest         *message);
+size_t raftoral__repair_run_request__get_packed_size
+                     (const Raftoral__RepairRunRequest   *message);
+size_t raftoral__repair_run_request__pack
+                     (const Raftoral__RepairRunRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__repair_run_request__pack_to_buffer
+                     (const Raftoral__RepairRunRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RepairRunRequest *
+       raftoral__repair_run_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__repair_run_request__free_unpacked
+                     (Raftoral__RepairRunRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__RepairRunResponse methods */
+void   raftoral__repair_run_response__init
+                     (Raftoral__RepairRunResponse         *message);
+size_t raftoral__repair_run_response__get_packed_size
+                     (const Raftoral__RepairRunResponse   *message);
+size_t raftoral__repair_run_response__pack
+                     (const Raftoral__RepairRunResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__repair_run_response__pack_to_buffer
+                     (const Raftoral__RepairRunResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__RepairRunResponse *
+       raftoral__repair_run_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__repair_run_response__free_unpacked
+                     (Raftoral__RepairRunResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PlanBatchRepairRequest methods */
+void   raftoral__plan_batch_repair_request__init
+                     (Raftoral__PlanBatchRepairRequest         *message);
+size_t raftoral__plan_batch_repair_request__get_packed_size
+                     (const Raftoral__PlanBatchRepairRequest   *message);
+size_t raftoral__plan_batch_repair_request__pack
+                     (const Raftoral__PlanBatchRepairRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__plan_batch_repair_request__pack_to_buffer
+                     (const Raftoral__PlanBatchRepairRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PlanBatchRepairRequest *
+       raftoral__plan_batch_repair_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__plan_batch_repair_request__free_unpacked
+                     (Raftoral__PlanBatchRepairRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__PlanBatchRepairResponse methods */
+void   raftoral__plan_batch_repair_response__init
+                     (Raftoral__PlanBatchRepairResponse         *message);
+size_t raftoral__plan_batch_repair_response__get_packed_size
+                     (const Raftoral__PlanBatchRepairResponse   *message);
+size_t raftoral__plan_batch_repair_response__pack
+                     (const Raftoral__PlanBatchRepairResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__plan_batch_repair_response__pack_to_buffer
+                     (const Raftoral__PlanBatchRepairResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__PlanBatchRepairResponse *
+       raftoral__plan_batch_repair_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__plan_batch_repair_response__free_unpacked
+                     (Raftoral__PlanBatchRepairResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StartBatchRepairRequest methods */
+void   raftoral__start_batch_repair_request__init
+                     (Raftoral__StartBatchRepairRequest         *message);
+size_t raftoral__start_batch_repair_request__get_packed_size
+                     (const Raftoral__StartBatchRepairRequest   *message);
+size_t raftoral__start_batch_repair_request__pack
+                     (const Raftoral__StartBatchRepairRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__start_batch_repair_request__pack_to_buffer
+                     (const Raftoral__StartBatchRepairRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StartBatchRepairRequest *
+       raftoral__start_batch_repair_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__start_batch_repair_request__free_unpacked
+                     (Raftoral__StartBatchRepairRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StartBatchRepairResponse methods */
+void   raftoral__start_batch_repair_response__init
+                     (Raftoral__StartBatchRepairResponse         *message);
+size_t raftoral__start_batch_repair_response__get_packed_size
+                     (const Raftoral__StartBatchRepairResponse   *message);
+size_t raftoral__start_batch_repair_response__pack
+                     (const Raftoral__StartBatchRepairResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__start_batch_repair_response__pack_to_buffer
+                     (const Raftoral__StartBatchRepairResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StartBatchRepairResponse *
+       raftoral__start_batch_repair_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__start_batch_repair_response__free_unpacked
+                     (Raftoral__StartBatchRepairResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__NamespaceUsage methods */
 void   raftoral__namespace_usage__init
                      (Raftoral__NamespaceUsage         *message);
@@ -1316,6 +2049,57 @@ typedef void (*Raftoral__GetOverviewRequest_Closure)
 typedef void (*Raftoral__GetOverviewResponse_Closure)
                  (const Raftoral__GetOverviewResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__OverallSummary_Closure)
+                 (const Raftoral__OverallSummary *message,
+                  void *closure_data);
+typedef void (*Raftoral__NamespaceSummary_Closure)
+                 (const Raftoral__NamespaceSummary *message,
+                  void *closure_data);
+typedef void (*Raftoral__FailureGroup_Closure)
+                 (const Raftoral__FailureGroup *message,
+                  void *closure_data);
+typedef void (*Raftoral__RunFailure_Closure)
+                 (const Raftoral__RunFailure *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetFailuresRequest_Closure)
+                 (const Raftoral__GetFailuresRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__GetFailuresResponse_Closure)
+                 (const Raftoral__GetFailuresResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__SearchWorkflowsRequest_Closure)
+                 (const Raftoral__SearchWorkflowsRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__SearchWorkflowsResponse_Closure)
+                 (const Raftoral__SearchWorkflowsResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__PlanRepairRequest_Closure)
+                 (const Raftoral__PlanRepairRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__RepairPlan_Closure)
+                 (const Raftoral__RepairPlan *message,
+                  void *closure_data);
+typedef void (*Raftoral__RepeatedStep_Closure)
+                 (const Raftoral__RepeatedStep *message,
+                  void *closure_data);
+typedef void (*Raftoral__RepairRunRequest_Closure)
+                 (const Raftoral__RepairRunRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__RepairRunResponse_Closure)
+                 (const Raftoral__RepairRunResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__PlanBatchRepairRequest_Closure)
+                 (const Raftoral__PlanBatchRepairRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__PlanBatchRepairResponse_Closure)
+                 (const Raftoral__PlanBatchRepairResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__StartBatchRepairRequest_Closure)
+                 (const Raftoral__StartBatchRepairRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__StartBatchRepairResponse_Closure)
+                 (const Raftoral__StartBatchRepairResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__NamespaceUsage_Closure)
                  (const Raftoral__NamespaceUsage *message,
                   void *closure_data);
@@ -1411,6 +2195,14 @@ struct Raftoral__DiagnosisService_Service
                            const Raftoral__ResendCallbacksRequest *input,
                            Raftoral__ResendCallbacksResponse_Closure closure,
                            void *closure_data);
+  void (*get_failures)(Raftoral__DiagnosisService_Service *service,
+                       const Raftoral__GetFailuresRequest *input,
+                       Raftoral__GetFailuresResponse_Closure closure,
+                       void *closure_data);
+  void (*search_workflows)(Raftoral__DiagnosisService_Service *service,
+                           const Raftoral__SearchWorkflowsRequest *input,
+                           Raftoral__SearchWorkflowsResponse_Closure closure,
+                           void *closure_data);
   void (*get_pollers)(Raftoral__DiagnosisService_Service *service,
                       const Raftoral__GetPollersRequest *input,
                       Raftoral__GetPollersResponse_Closure closure,
@@ -1431,6 +2223,8 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
       function_prefix__ ## get_waits,\
       function_prefix__ ## list_queues,\
       function_prefix__ ## resend_callbacks,\
+      function_prefix__ ## get_failures,\
+      function_prefix__ ## search_workflows,\
       function_prefix__ ## get_pollers,\
       function_prefix__ ## get_node_report  }
 void raftoral__diagnosis_service__get_overview(ProtobufCService *service,
@@ -1449,6 +2243,14 @@ void raftoral__diagnosis_service__resend_callbacks(ProtobufCService *service,
                                                    const Raftoral__ResendCallbacksRequest *input,
                                                    Raftoral__ResendCallbacksResponse_Closure closure,
                                                    void *closure_data);
+void raftoral__diagnosis_service__get_failures(ProtobufCService *service,
+                                               const Raftoral__GetFailuresRequest *input,
+                                               Raftoral__GetFailuresResponse_Closure closure,
+                                               void *closure_data);
+void raftoral__diagnosis_service__search_workflows(ProtobufCService *service,
+                                                   const Raftoral__SearchWorkflowsRequest *input,
+                                                   Raftoral__SearchWorkflowsResponse_Closure closure,
+                                                   void *closure_data);
 void raftoral__diagnosis_service__get_pollers(ProtobufCService *service,
                                               const Raftoral__GetPollersRequest *input,
                                               Raftoral__GetPollersResponse_Closure closure,
@@ -1457,6 +2259,54 @@ void raftoral__diagnosis_service__get_node_report(ProtobufCService *service,
                                                   const Raftoral__GetNodeReportRequest *input,
                                                   Raftoral__GetNodeReportResponse_Closure closure,
                                                   void *closure_data);
+typedef struct Raftoral__RepairService_Service Raftoral__RepairService_Service;
+struct Raftoral__RepairService_Service
+{
+  ProtobufCService base;
+  void (*plan_repair)(Raftoral__RepairService_Service *service,
+                      const Raftoral__PlanRepairRequest *input,
+                      Raftoral__RepairPlan_Closure closure,
+                      void *closure_data);
+  void (*repair_run)(Raftoral__RepairService_Service *service,
+                     const Raftoral__RepairRunRequest *input,
+                     Raftoral__RepairRunResponse_Closure closure,
+                     void *closure_data);
+  void (*plan_batch_repair)(Raftoral__RepairService_Service *service,
+                            const Raftoral__PlanBatchRepairRequest *input,
+                            Raftoral__PlanBatchRepairResponse_Closure closure,
+                            void *closure_data);
+  void (*start_batch_repair)(Raftoral__RepairService_Service *service,
+                             const Raftoral__StartBatchRepairRequest *input,
+                             Raftoral__StartBatchRepairResponse_Closure closure,
+                             void *closure_data);
+};
+typedef void (*Raftoral__RepairService_ServiceDestroy)(Raftoral__RepairService_Service *);
+void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
+                                     Raftoral__RepairService_ServiceDestroy destroy);
+#define RAFTORAL__REPAIR_SERVICE__BASE_INIT \
+    { &raftoral__repair_service__descriptor, protobuf_c_service_invoke_internal, NULL }
+#define RAFTORAL__REPAIR_SERVICE__INIT(function_prefix__) \
+    { RAFTORAL__REPAIR_SERVICE__BASE_INIT,\
+      function_prefix__ ## plan_repair,\
+      function_prefix__ ## repair_run,\
+      function_prefix__ ## plan_batch_repair,\
+      function_prefix__ ## start_batch_repair  }
+void raftoral__repair_service__plan_repair(ProtobufCService *service,
+                                           const Raftoral__PlanRepairRequest *input,
+                                           Raftoral__RepairPlan_Closure closure,
+                                           void *closure_data);
+void raftoral__repair_service__repair_run(ProtobufCService *service,
+                                          const Raftoral__RepairRunRequest *input,
+                                          Raftoral__RepairRunResponse_Closure closure,
+                                          void *closure_data);
+void raftoral__repair_service__plan_batch_repair(ProtobufCService *service,
+                                                 const Raftoral__PlanBatchRepairRequest *input,
+                                                 Raftoral__PlanBatchRepairResponse_Closure closure,
+                                                 void *closure_data);
+void raftoral__repair_service__start_batch_repair(ProtobufCService *service,
+                                                  const Raftoral__StartBatchRepairRequest *input,
+                                                  Raftoral__StartBatchRepairResponse_Closure closure,
+                                                  void *closure_data);
 
 /* --- descriptors --- */
 
@@ -1464,6 +2314,23 @@ extern const ProtobufCEnumDescriptor    raftoral__wait_reason__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__health__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_overview_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_overview_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__overall_summary__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__namespace_summary__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__failure_group__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__run_failure__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_failures_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__get_failures_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__search_workflows_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__search_workflows_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__repair_plan__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__repeated_step__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__repair_run_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__repair_run_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__plan_batch_repair_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__start_batch_repair_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__start_batch_repair_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__namespace_usage__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__problem__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__wait_count__descriptor;
@@ -1489,6 +2356,7 @@ extern const ProtobufCMessageDescriptor raftoral__queue_versions__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_node_report_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__get_node_report_response__descriptor;
 extern const ProtobufCServiceDescriptor raftoral__diagnosis_service__descriptor;
+extern const ProtobufCServiceDescriptor raftoral__repair_service__descriptor;
 
 PROTOBUF_C__END_DECLS
 

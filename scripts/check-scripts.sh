@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Shell files pass shellcheck, Python passes ruff, and Python outside of Tests is checked for types (pyproject.toml).
-# The JavaScript of the page passes eslint, and tsc checks its JSDoc types (scripts/page).
+# The JavaScript of the web UI passes check-page.sh.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-scripts/deps.sh shellcheck eslint node-typescript
+scripts/deps.sh shellcheck
 tools=$(dirname "$(scripts/venv.sh)")
 
 # What is new and not yet added counts, too.
@@ -13,6 +13,4 @@ mapfile -t typed < <(files '*.py' ':!Tests')
 shellcheck "${shell[@]}"
 "$tools/ruff" check --quiet .
 "$tools/mypy" --no-error-summary "${typed[@]}"
-# Another Node.js than Debian's does not look for Debian's modules by itself.
-NODE_PATH=/usr/share/nodejs /usr/bin/eslint --no-eslintrc --config scripts/page/eslint.json --format unix Sources/Page/files
-/usr/bin/tsc --project scripts/page
+scripts/check-page.sh

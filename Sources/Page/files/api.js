@@ -1,9 +1,15 @@
-// Calls of the node that served the page.
+// Calls of the node that served the web UI.
 import { HOME, session, store, storeGrant, token } from "./session.js";
 
 export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, unavailable: 14, unauthenticated: 16 };
-const DIAGNOSIS = ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks"];
-const SIGN_IN = ["GetSignIn", "BeginSignIn", "FinishSignIn", "SignOut"];
+/** The methods that are not of Temporal's workflow service. */
+export const SERVICES = /** @type {const} */ ({
+  "raftoral.DiagnosisService": ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks"],
+  "raftoral.SignInService": ["GetSignIn", "BeginSignIn", "FinishSignIn", "SignOut"],
+  "raftoral.WorkflowService": ["ListLimits", "SetLimit", "GetNamespaceUsage", "SetNamespaceLimits"],
+  "temporal.api.operatorservice.v1.OperatorService":
+    ["ListSearchAttributes", "ListNexusEndpoints", "CreateNexusEndpoint", "UpdateNexusEndpoint", "DeleteNexusEndpoint"],
+});
 /** The task queue of Swift workflows. */
 export const FUNCTION_QUEUE = "raftoral/functions";
 
@@ -19,7 +25,7 @@ export class CallError extends Error {
 export const asCallError = (error) =>
   error instanceof CallError ? error : new CallError(2, error instanceof Error ? error.message : String(error));
 
-/** What the page knows of its node. */
+/** What the web UI knows of its node. */
 export const node = {
   /** @type {Calls["GetSignIn"] | undefined} */
   facts: undefined,
@@ -39,9 +45,8 @@ export function grpcTarget() {
 
 /** @param {keyof Calls} method */
 export function urlOf(method) {
-  const service = DIAGNOSIS.includes(method) ? "raftoral.DiagnosisService" : SIGN_IN.includes(method) ? "raftoral.SignInService"
-    : method === "ListNexusEndpoints" ? "temporal.api.operatorservice.v1.OperatorService"
-      : "temporal.api.workflowservice.v1.WorkflowService";
+  const service = Object.entries(SERVICES).find(([, methods]) => methods.some((name) => name === method))?.[0]
+    ?? "temporal.api.workflowservice.v1.WorkflowService";
   return new URL(`api/rpc/${service}/${method}`, location.href).href;
 }
 
@@ -74,7 +79,7 @@ const renewInTurn = () => navigator.locks?.request(HOME, async () => {
 /**
  * A call in the name of the person.
  * @template {keyof Calls} Method
- * @param {Method} method @param {object} request @param {{signal?: AbortSignal, seconds?: number}} options
+ * @param {Method} method @param {Requests[Method]} request @param {{signal?: AbortSignal, seconds?: number}} options
  */
 export async function call(method, request, options = {}) {
   if (isDue()) await (renewing ??= renewInTurn().finally(() => (renewing = undefined)));
@@ -85,7 +90,7 @@ export async function call(method, request, options = {}) {
 /**
  * Payloads travel as bytes, because JavaScript would round their 64-bit integers.
  * @template {keyof Calls} Method
- * @param {Method} method @param {object} request @param {{signal?: AbortSignal, seconds?: number, bearer?: string}} options
+ * @param {Method} method @param {Requests[Method]} request @param {{signal?: AbortSignal, seconds?: number, bearer?: string}} options
  * @returns {Promise<Calls[Method]>}
  */
 export async function post(method, request, { signal, seconds = 30, bearer } = {}) {

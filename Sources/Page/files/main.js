@@ -1,6 +1,6 @@
 // The frame around the views: navigation, the verdict in the tab, and keys.
 import { activities } from "./activities.js";
-import { asCallError, Code, node, post } from "./api.js";
+import { asCallError, call, Code, node, post } from "./api.js";
 import { batches } from "./batches.js";
 import { cluster } from "./cluster.js";
 import { closeDialog, drawDialog, showDialog, toast } from "./dialog.js";
@@ -38,7 +38,7 @@ function watchVerdict() {
   watch = own;
   let isKnown = false;
   async function learnFacts() {
-    if (!isKnown) node.facts = await own.call("GetSignIn", { namespace: undefined }, 15);
+    if (!isKnown) node.facts = await call("GetSignIn", {}, { signal: own.controller.signal, seconds: 15 });
     isKnown = true;
   }
   own.poll(async () => {

@@ -38,7 +38,7 @@ export async function returnFromProvider() {
   try {
     if (answer.get("state") !== state) throw new Error("This sign-in was not completed, or did not begin in this tab. Sign in again.");
     if (answer.has("error")) throw new Error(`The provider refuses the sign-in: ${answer.get("error_description") ?? answer.get("error")}`);
-    storeGrant(await post("FinishSignIn", { code: answer.get("code"), codeVerifier, redirectUri: HOME }), randomId());
+    storeGrant(await post("FinishSignIn", { code: answer.get("code") ?? "", codeVerifier, redirectUri: HOME }), randomId());
   } catch (error) {
     problem = asCallError(error).message;
   }

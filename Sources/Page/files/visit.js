@@ -21,7 +21,7 @@ export function href(view, values = {}) {
   return `#/${view}${given.length ? "?" : ""}${new URLSearchParams(given)}`;
 }
 
-/** @param {Execution | undefined} execution */
+/** @param {Strings<"workflowId" | "runId" | "namespace"> | undefined} execution */
 export const runHref = (execution) =>
   href("run", { id: execution?.workflowId, run: execution?.runId, ...(execution?.namespace && { ns: execution.namespace }) });
 
@@ -29,7 +29,14 @@ export const runHref = (execution) =>
 export const shared = {
   /** @type {Overview | undefined} */
   overview: undefined,
+  /**
+   * The overview of all namespaces that the caller may read.
+   * @type {Overview | undefined}
+   */
+  all: undefined,
   draw() {},
+  /** @type {(error: unknown) => void} */
+  report() {},
 };
 
 export const isDown = () => shared.overview?.cluster?.health === "HEALTH_DOWN";
@@ -62,7 +69,7 @@ export class Visit {
     return this.parameters.get(name) ?? "";
   }
 
-  /** @template {keyof Calls} Method @param {Method} method @param {object} request @param {number} [seconds] */
+  /** @template {NamespaceMethod} Method @param {Method} method @param {Requests[Method]} request @param {number} [seconds] */
   call(method, request = {}, seconds) {
     return call(method, { namespace: this.namespace, ...request }, { signal: this.controller.signal, seconds });
   }

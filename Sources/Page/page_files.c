@@ -3,6 +3,14 @@
 
 #pragma clang diagnostic ignored "-Wc23-extensions"
 
+static const uint8_t file_dialogs_css[] = {
+#embed "files/dialogs.css"
+};
+
+static const uint8_t file_runs_css[] = {
+#embed "files/runs.css"
+};
+
 static const uint8_t file_style_css[] = {
 #embed "files/style.css"
 };
@@ -124,6 +132,8 @@ static const uint8_t file_icon_well_svg[] = {
 };
 
 static const raftoral_page_file files[] = {
+    {"dialogs.css", file_dialogs_css, sizeof file_dialogs_css},
+    {"runs.css", file_runs_css, sizeof file_runs_css},
     {"style.css", file_style_css, sizeof file_style_css},
     {"index.html", file_index_html, sizeof file_index_html},
     {"actions.js", file_actions_js, sizeof file_actions_js},

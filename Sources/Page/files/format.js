@@ -49,6 +49,13 @@ export function age(milliseconds) {
   return seconds < 172800 ? `${Math.round(seconds / 3600)} h` : `${count(Math.round(seconds / 86400))} days`;
 }
 
+/**
+ * `2026-01-31 13:05:09`, in the browser's time zone.
+ * @param {number} milliseconds
+ */
+export const localTime = (milliseconds) =>
+  new Date(milliseconds - new Date(milliseconds).getTimezoneOffset() * 60000).toISOString().slice(0, -5).replace("T", " ");
+
 /** @param {Int} value */
 export function bytes(value) {
   const power = Math.min(4, Math.floor(Math.log2(int(value) || 1) / 10));

@@ -1,6 +1,6 @@
 // What several views show.
 import { h } from "./dom.js";
-import { age, capital, clip, count, int, moment, now, words } from "./format.js";
+import { age, capital, clip, count, int, localTime, moment, now, words } from "./format.js";
 import { causes, failureText, listText, pretty } from "./payloads.js";
 import { shared } from "./visit.js";
 
@@ -39,6 +39,12 @@ export function when(time, isBare = false) {
   const text = isBare ? age(Math.abs(past)) : past < -1000 ? `in ${age(-past)}` : past < 1000 ? "now" : `${age(past)} ago`;
   return h("time", { datetime: date.toISOString(), title: `${date}\n${date.toISOString()}` }, text);
 }
+
+/**
+ * The exact time, and how long ago that is. A phone has no tooltips.
+ * @param {Int} time
+ */
+export const stamp = (time) => when(time) && h("span.stamp", h("span", localTime(moment(time))), " ", muted(when(time)));
 
 /**
  * Colour never stands alone: each tone has a symbol.
@@ -85,10 +91,25 @@ export const heading = (title, ...buttons) => h("div.heading", h("h1", title), h
 /** @param {Child} label @param {() => unknown} act @param {Props} props */
 export function button(label, act, props = {}) {
   const onclick = () => {
-    act();
+    const outcome = act();
+    if (outcome instanceof Promise) outcome.then(shared.draw, shared.report);
     shared.draw();
   };
   return h("button", { type: "button", onclick, ...props }, label);
+}
+
+/**
+ * A drop-down. main.js closes it after a choice, after a click elsewhere, and on Escape.
+ * @param {Child} label @param {...Child} items
+ */
+export function menu(label, ...items) {
+  /** @param {Event} event */
+  function ontoggle({ target }) {
+    const list = /** @type {HTMLElement} */ (/** @type {Element} */ (target).lastChild);
+    list.style.translate = "";
+    list.style.translate = `${Math.max(0, 16 - list.getBoundingClientRect().left)}px`;
+  }
+  return h("details.menu", { ontoggle }, h("summary.button", label), h("div", items));
 }
 
 /**

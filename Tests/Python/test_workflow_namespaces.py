@@ -147,7 +147,7 @@ def test_the_commands_show_what_was_set(raftoral):
         assert "red\\u001b[31m" in text and "\x1b" not in text and "1d12h" in text
     assert "--min-retention" in raftoral("namespace", "update", "shop", "--retention", "59m", code=1)
     assert "retention forever" in raftoral("namespace", "update", "shop", "--retention", "forever")
-    for wrong in ("30", "0s", "1m1h", "1.5h", "99999999999999999999d", ""):
+    for wrong in ("30", "0s", "1m1h", "1.5s", "6M", "99999999999999999999d", ""):
         assert "--retention" in raftoral("namespace", "update", "shop", "--retention", wrong, code=USAGE)
     assert "what to change" in raftoral("namespace", "update", "shop", code=USAGE)
 

@@ -1,0 +1,58 @@
+import ArgumentParser
+
+/// How all commands read the words and numbers that people type.
+package enum Spelling {
+    /// Returns the same text for `timed-out`, `TimedOut` and `TIMED_OUT`, and for `canceled` and `cancelled`.
+    package static func key(_ text: String) -> String {
+        text.lowercased().filter { !"-_ ".contains($0) }.replacing("cancelled", with: "canceled")
+    }
+
+    /// Reads `25` or `25%`. The cluster checks the range.
+    static func percentage(_ text: String) throws -> Float {
+        guard let value = number(text, unit: "%") else {
+            throw ValidationError("write a percentage from 0 to 100, such as 25 or 25%")
+        }
+        return value
+    }
+
+    /// Reads `10` or `10/s`. The cluster checks the range.
+    static func rate(_ text: String) throws -> Float {
+        guard let value = number(text, unit: "/s") else {
+            throw ValidationError("write a number per second, such as 10 or 10/s")
+        }
+        return value
+    }
+
+    private static func number(_ text: String, unit: String) -> Float? {
+        let digits = text.dropLast(text.hasSuffix(unit) ? unit.count : 0)
+        return Float(digits.last == " " ? digits.dropLast() : digits)
+    }
+}
+
+/// One of a few words, in any spelling with the same `Spelling.key`. The help and the completions list the words.
+package protocol Choice: ExpressibleByArgument, CaseIterable, RawRepresentable where RawValue == String {}
+
+extension Choice {
+    package init?(argument: String) {
+        let key = Spelling.key(argument)
+        guard let choice = Self.allCases.first(where: { Spelling.key($0.rawValue) == key }) else { return nil }
+        self = choice
+    }
+}
+
+extension ArgumentHelp {
+    package static func duration(_ text: String) -> ArgumentHelp { ArgumentHelp(text, valueName: "duration") }
+
+    package static func time(_ text: String) -> ArgumentHelp { ArgumentHelp(text, valueName: "time") }
+
+    package static func size(_ text: String) -> ArgumentHelp { ArgumentHelp(text, valueName: "size") }
+
+    package static func file(_ text: String) -> ArgumentHelp { ArgumentHelp(text, valueName: "file") }
+}
+
+extension NameSpecification {
+    /// The second names are those of Temporal's command line.
+    static var run: NameSpecification { [.customLong("run"), .customLong("run-id")] }
+
+    static var build: NameSpecification { [.customLong("build"), .customLong("build-id")] }
+}

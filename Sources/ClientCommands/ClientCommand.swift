@@ -7,12 +7,15 @@ import RaftoralTransport
 
 /// What every client command takes.
 package struct ClientOptions: ParsableArguments {
+    static let defaultAddress = HostPort(host: "127.0.0.1", port: 5001)
+
     @Option(
-        name: [.short, .long],
+        name: [.customShort("a"), .customLong("address")],
         help: """
-            Nodes of the cluster, separated by commas. The fastest to answer is used. (default: 127.0.0.1:5001)
+            Nodes of the cluster: HOST:PORT, separated by commas. (default: 127.0.0.1:5001; if nothing listens there, \
+            'raftoral dev' at 127.0.0.1:7233)
             """, transform: PeerList.argument)
-    var address = PeerList(addresses: [HostPort(host: "127.0.0.1", port: 5001)])
+    var givenAddress: PeerList?
 
     @Option(help: "table or json.")
     package var output: OutputFormat = .table
@@ -29,6 +32,8 @@ package struct ClientOptions: ParsableArguments {
     var givenTimeout: UInt64?
 
     package init() {}
+
+    var address: PeerList { givenAddress ?? PeerList(addresses: [Self.defaultAddress]) }
 
     var timeout: UInt64 { givenTimeout ?? 15 }
 
@@ -57,6 +62,8 @@ package protocol ClientCommand: ParsableCommand {
     var options: ClientOptions { get }
     /// Whether its calls have the token of `raftoral login`, unless it is given another one.
     var usesLogin: Bool { get }
+    /// Whether it may use `raftoral dev` when it is given no address.
+    var findsDevelopmentServer: Bool { get }
     func run(_ client: ClusterClient) async throws(ClientFailure)
 }
 
@@ -150,6 +157,7 @@ package struct ClusterClient {
 
 extension ClientCommand {
     package var usesLogin: Bool { true }
+    package var findsDevelopmentServer: Bool { true }
 
     package func run() throws { try options.run(self) }
 }
@@ -169,13 +177,17 @@ extension ClientOptions {
             throw ExitCode(ClientExit.failed.rawValue)
         }
         let client = ClusterClient(environment: environment, options: self, plainNetwork: plain.network)
-        let work = LoopBound((command: command, client: client), to: loop)
+        let work = LoopBound((command: command, client: client, plain: plain), to: loop)
         let outcome = Outcome()
         let result = LoopBound(outcome, to: loop)
         loop.start {
             do throws(ClientFailure) {
                 var client = work.value.client
-                if work.value.command.usesLogin, client.environment.credentials.isEmpty {
+                if work.value.command.findsDevelopmentServer,
+                    let found = await DevelopmentServer.client(for: client.options, plain: work.value.plain)
+                {
+                    client = found
+                } else if work.value.command.usesLogin, client.environment.credentials.isEmpty {
                     client.login = try await LoginSession.find(for: client)
                 }
                 try await work.value.command.run(client)

@@ -50,7 +50,8 @@ package final class LocalCluster {
         nodes = addresses.map { address in
             let home = "\(folder)/node-\(address.port)"
             let own = [
-                "serve", "--address=\(address)", "--advertise-address=\(address.fromThisMachine)", "--data-dir=\(home)",
+                "serve", "--part-of-dev", "--address=\(address)", "--advertise-address=\(address.fromThisMachine)",
+                "--data-dir=\(home)",
                 address == founder ? "--bootstrap" : "--peers=\(founder.fromThisMachine)",
             ]
             return ChildNode(address: address, arguments: own + flags, logPath: home + ".log")

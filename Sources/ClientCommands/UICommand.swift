@@ -4,7 +4,7 @@ import RaftoralMessages
 
 package struct UICommand: ClientCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "ui", abstract: "Print the address of a node's web page.",
+        commandName: "ui", abstract: "Print the address of the web UI.",
         discussion: """
             With a token, the address contains it: whoever gets the address has your roles. Of several nodes it names the \
             first that answers.
@@ -26,7 +26,7 @@ package struct UICommand: ClientCommand {
     }
 
     private func node(_ client: ClusterClient) async throws(ClientFailure) -> HostPort {
-        let addresses = options.address.addresses
+        let addresses = client.options.address.addresses
         if addresses.count == 1 { return addresses[0] }
         var failure = ClientFailure("no address is given")
         for address in addresses {
@@ -34,7 +34,7 @@ package struct UICommand: ClientCommand {
                 _ = try await client.call(ClusterStatusRequest(), at: address, timeout: min(2, options.timeout))
             } catch {
                 failure = error
-                // A refusal is an answer, too: the page asks for a token.
+                // A refusal is an answer, too: the web UI asks for a token.
                 if error.exit == .unavailable { continue }
             }
             return address

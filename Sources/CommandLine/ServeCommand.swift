@@ -43,6 +43,9 @@ struct ServeCommand: NodeCommand {
             """)
     var repairFromPeers = false
 
+    /// `raftoral dev --nodes` gives this flag to its nodes.
+    @Flag(help: .private) var partOfDev = false
+
     @OptionGroup var node: NodeOptions
 
     private func setMembership(in configuration: inout NodeConfiguration) {
@@ -77,6 +80,7 @@ struct ServeCommand: NodeCommand {
         setMembership(in: &settings.configuration)
         settings.configuration.discoveryTimeoutSeconds = discoveryTimeout
         settings.configuration.repairsFromPeers = repairFromPeers
+        settings.configuration.isDevelopment = partOfDev
         return settings
     }
 

@@ -23,6 +23,7 @@ package struct LoginCommand: ClientCommand {
     package init() {}
 
     package var usesLogin: Bool { false }
+    package var findsDevelopmentServer: Bool { false }
 
     package func run(_ client: ClusterClient) async throws(ClientFailure) {
         if printToken {
@@ -86,6 +87,7 @@ package struct LogoutCommand: ClientCommand {
     package init() {}
 
     package var usesLogin: Bool { false }
+    package var findsDevelopmentServer: Bool { false }
 
     package func run(_ client: ClusterClient) async throws(ClientFailure) {
         let (file, addresses) = (try LoginFile(), options.address.addresses.map(\.description).joined(separator: ","))

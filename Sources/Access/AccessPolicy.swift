@@ -25,7 +25,7 @@ public enum AccessRole: String, Sendable, CaseIterable {
 
 /// Who may do what: the contents of an access file.
 ///
-/// A line each, `#` begins a comment, names hold no spaces:
+/// A line each, `#` or `;` begins a comment, names hold no spaces:
 ///
 ///     token NAME sha256:HEX  ROLE[@Service]…    a bearer token, by the SHA-256 of its bytes
 ///     cert NAME              ROLE[@Service]…    a client certificate with this common or alternative name
@@ -80,7 +80,7 @@ public struct AccessPolicy: Sendable, Equatable {
         for (index, line) in text.split(omittingEmptySubsequences: false, whereSeparator: \.isNewline).enumerated() {
             do throws(Reason) {
                 let words = try Self.words(line)
-                if !words.isEmpty { rules.append(try Self.rule(words)) }
+                if words.first?.hasPrefix(";") == false { rules.append(try Self.rule(words)) }
             } catch {
                 onMistake(Malformed(line: index + 1, reason: error.text))
             }
@@ -131,13 +131,13 @@ public struct AccessPolicy: Sendable, Equatable {
         default: throw Reason("'\(words[0])' is none of token, cert, anyone, subject, group")
         }
         var rule = Rule(subject: subject)
-        for word in rest {
+        for word in rest.prefix(while: { !$0.hasPrefix(";") }).flatMap(roles) {
             if word.hasPrefix("expires=") {
                 guard words[0] == "token", rule.expiryMilliseconds == .max else {
                     throw Reason("only a token can have expires=, and only once")
                 }
                 rule.expiryMilliseconds = try expiry(word.dropFirst("expires=".count))
-            } else if word == "backup" {
+            } else if word.lowercased() == "backup" {
                 rule.makesBackups = true
             } else {
                 rule.grants.append(try grant(word))
@@ -145,6 +145,13 @@ public struct AccessPolicy: Sendable, Equatable {
         }
         guard rule.makesBackups || !rule.grants.isEmpty else { throw Reason("no role is given") }
         return rule
+    }
+
+    /// Splits `operator,worker`. A mix such as `reader:shop,admin` stays whole: its `admin` may be meant as a namespace.
+    private static func roles(in word: String) -> [String] {
+        let parts = word.split(separator: ",").map(String.init)
+        let isMixed = ":@".contains { sign in word.contains(sign) && !parts.allSatisfy { $0.contains(sign) } }
+        return isMixed ? [word] : parts
     }
 
     private static func expiry(_ text: Substring) throws(Reason) -> Int64 {
@@ -159,8 +166,13 @@ public struct AccessPolicy: Sendable, Equatable {
     private static func grant(_ word: String) throws(Reason) -> Grant {
         let parts = word.split(separator: "@", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         let names = parts[0].split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
-        guard names[0] != "backup" else { throw Reason("a backup has all namespaces, so write only 'backup'") }
-        guard let role = AccessRole(rawValue: names[0]) else {
+        guard !names[0].contains(",") else {
+            throw Reason("'\(word)' is ambiguous: give each role its own namespace, as in operator:shop,worker:shop")
+        }
+        guard names[0].lowercased() != "backup" else {
+            throw Reason("a backup has all namespaces, so write only 'backup'")
+        }
+        guard let role = AccessRole(rawValue: names[0].lowercased()) else {
             throw Reason("'\(names[0])' is none of reader, operator, worker, admin, backup")
         }
         let (namespace, service) = (names.dropFirst().first, parts.dropFirst().first)

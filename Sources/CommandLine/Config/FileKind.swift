@@ -17,7 +17,7 @@ enum FileKind {
 
     /// A token in Base64 may end in `=`, and must not appear in a message as the name of a setting.
     private static func isSetting(_ line: Substring) -> Bool {
-        let sign = line.drop { $0.isLetter || "-_".contains($0) }.trimmed.first
+        let sign = SettingsFile.withoutExport(line).drop { $0.isLetter || "-_".contains($0) }.trimmed.first
         return (sign == "=" || sign == ":") && line.last != "="
     }
 

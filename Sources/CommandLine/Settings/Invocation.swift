@@ -57,7 +57,9 @@ struct Invocation {
             settings += try variables.temporalSettings(hasToken: hasToken) { warnings.append($0) }
         }
         for setting in try settings + applicable(fromFile, to: command) {
-            do throws(SettingsFailure) { try add(setting, to: command) } catch { mistakes.add(error) }
+            do throws(SettingsFailure) { try add(setting.expandingHome(environment["HOME"]), to: command) } catch {
+                mistakes.add(error)
+            }
         }
         self.depth = depth
     }

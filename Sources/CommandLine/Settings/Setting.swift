@@ -1,3 +1,4 @@
+import Glibc
 import RaftoralClientCommands
 
 /// The value of a flag, from the environment or from the configuration file.
@@ -10,6 +11,12 @@ struct Setting {
         case client
     }
 
+    /// How the names of the flags end that take a path.
+    private static let pathEndings = [
+        "-file", "-filename", "-dir", "-directory", "-cert", "tls-key", "-ca", "audit-log", "archive", "cold-storage",
+        "out", "from", "backup", "save",
+    ]
+
     /// The long name of the flag, without dashes before it.
     var name: String
     /// Several for a list. None if the flag is not needed, because the command reads the value by itself.
@@ -21,6 +28,15 @@ struct Setting {
 
     /// `DATA_DIR`, `data_dir` and `data-dir` are one name.
     static func name(_ text: some StringProtocol) -> String { text.lowercased().replacing("_", with: "-") }
+
+    /// Replaces `~/` at the start of a path, as a shell does in a flag.
+    func expandingHome(_ home: String?) -> Setting {
+        guard let home, Self.pathEndings.contains(where: name.hasSuffix) else { return self }
+        var setting = self
+        // A node whose data is in a folder that is really named `~` must find it again.
+        setting.values = values.map { $0.hasPrefix("~/") && access($0, F_OK) != 0 ? home + String($0.dropFirst()) : $0 }
+        return setting
+    }
 
     static func isTrue(_ text: String, from source: String) throws(SettingsFailure) -> Bool {
         switch text.lowercased() {

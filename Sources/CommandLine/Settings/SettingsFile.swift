@@ -27,13 +27,13 @@ enum SettingsFile {
         var scope: Setting.Scope?
         for (index, whole) in text.split(separator: "\n", omittingEmptySubsequences: false).enumerated() {
             let (line, source) = (whole.trimmed, "\(path), line \(index + 1)")
-            guard let first = line.first, first != "#", !mistakes.isFull else { continue }
+            guard let first = line.first, !first.beginsComment, !mistakes.isFull else { continue }
             do throws(SettingsFailure) {
                 if first == "[" {
                     scope = try heading(line, source)
                     continue
                 }
-                let (name, rest) = try split(line, source)
+                let (name, rest) = try split(withoutExport(line), source)
                 if let earlier = sources[scope, default: [:]].updateValue(source, forKey: name) {
                     throw SettingsFailure("\(source): '\(name)' is set already, by \(earlier). Remove one of them.")
                 }
@@ -43,6 +43,13 @@ enum SettingsFile {
             }
         }
         return settings
+    }
+
+    /// A file that a shell reads, too, has lines such as `export RAFTORAL_MEMORY=2GiB`.
+    static func withoutExport(_ line: Substring) -> Substring {
+        let word = line.prefix { !$0.isWhitespace }
+        let rest = line[word.endIndex...].trimmed
+        return word == "export" && rest.first?.isLetter == true ? rest : line
     }
 
     private static func split(_ line: Substring, _ source: String) throws(SettingsFailure) -> (
@@ -57,7 +64,7 @@ enum SettingsFile {
     }
 
     private static func heading(_ line: Substring, _ source: String) throws(SettingsFailure) -> Setting.Scope {
-        let text = line.prefix { $0 != "#" }.filter { !$0.isWhitespace }.lowercased()
+        let text = line.prefix { !$0.beginsComment }.filter { !$0.isWhitespace }.lowercased()
         guard let scope = Setting.Scope.allCases.first(where: { text == "[\($0.rawValue)]" }) else {
             throw SettingsFailure("\(source): the headings are [serve], [dev] and [client].")
         }
@@ -83,7 +90,7 @@ enum SettingsFile {
         } else {
             values = [try value(&rest, endingAt: "", source)]
         }
-        guard rest.isEmpty || rest.first == "#" else {
+        guard rest.first?.beginsComment != false else {
             throw SettingsFailure("\(source): only a comment may follow the value, and it begins with #.")
         }
         guard !values.isEmpty, !values.contains("") else {
@@ -95,7 +102,7 @@ enum SettingsFile {
     private static func value(
         _ rest: inout Substring, endingAt ends: String, _ source: String
     ) throws(SettingsFailure) -> String {
-        guard let first = rest.first, first != "#" else { return "" }
+        guard let first = rest.first, !first.beginsComment else { return "" }
         guard !"“”„‘’«".contains(first) else {
             throw SettingsFailure("\(source): \(first) is a typographic quote. Write \" instead, or no quotes.")
         }
@@ -107,11 +114,15 @@ enum SettingsFile {
             return String(rest[..<end].dropFirst())
         }
         let end = rest.indices.first { index in
-            ends.contains(rest[index]) || rest[index] == "#" && rest[..<index].last?.isWhitespace == true
+            ends.contains(rest[index]) || rest[index].beginsComment && rest[..<index].last?.isWhitespace == true
         }
         defer { rest = rest[(end ?? rest.endIndex)...] }
         return String(rest[..<(end ?? rest.endIndex)].trimmed)
     }
+}
+
+extension Character {
+    fileprivate var beginsComment: Bool { self == "#" || self == ";" }
 }
 
 extension Substring {

@@ -50,6 +50,7 @@ public struct NodeConfiguration: Sendable {
     public var httpHosts: [String] = []
     /// Where people's commands reach the cluster over gRPC, for the web UI to show. Nil: the web UI finds an address itself.
     package var publicAddress: HostPort?
+    package var codecServers = CodecServers()
     /// Lets a cluster serve whose archive shows a lag bound and is gone for good. The node's refusals name the index. Set it only if
     /// no standby of that archive is or will be promoted, because nothing stops this cluster then.
     public var abandonedArchiveIndex: UInt64?

@@ -5,7 +5,7 @@ import RaftoralCluster
 
 /// What a node serves on its port besides gRPC.
 struct HTTPOptions: ParsableArguments {
-    @Flag(name: .customLong("no-http"), help: "Serve neither the HTTP API nor the page: only gRPC.")
+    @Flag(name: .customLong("no-http"), help: "Serve neither the HTTP API nor the web UI: only gRPC.")
     var noHTTP = false
 
     @Option(
@@ -22,21 +22,46 @@ struct HTTPOptions: ParsableArguments {
             """, transform: HostPort.argument)
     var publicAddress: HostPort?
 
+    @Option(
+        help: ArgumentHelp(
+            """
+            A codec server that the web UI calls to decode payloads and to encode inputs: URL for all namespaces, or \
+            NAMESPACE=URL for one. May be repeated.
+            """, valueName: "url"))
+    var uiCodecEndpoint: [String] = []
+
+    @Flag(help: "Send the token of the signed-in user to the codec server.")
+    var uiCodecPassToken = false
+
+    @Flag(help: "Let the browser send its cookies to the codec server.")
+    var uiCodecIncludeCredentials = false
+
+    private func codecServers() throws -> CodecServers {
+        try CodecServers(
+            endpoints: uiCodecEndpoint, passesToken: uiCodecPassToken, includesCredentials: uiCodecIncludeCredentials)
+    }
+
     func validate() throws {
+        do { _ = try codecServers() } catch { try FlagRules.refuse("\(error)") }
         for name in httpHost where name.contains("*") || (HostPort(name) ?? HostPort(name + ":0")) == nil {
             try FlagRules.refuse("--http-host is HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
         }
     }
 
     var flags: [String] {
-        let address = publicAddress.map { ["--public-address=\($0)"] } ?? []
-        return (noHTTP ? ["--no-http"] : []) + httpHost.map { "--http-host=\($0)" } + address
+        var flags = httpHost.map { "--http-host=\($0)" } + uiCodecEndpoint.map { "--ui-codec-endpoint=\($0)" }
+        if noHTTP { flags.append("--no-http") }
+        if let publicAddress { flags.append("--public-address=\(publicAddress)") }
+        if uiCodecPassToken { flags.append("--ui-codec-pass-token") }
+        if uiCodecIncludeCredentials { flags.append("--ui-codec-include-credentials") }
+        return flags
     }
 
     func apply(to configuration: inout NodeConfiguration) {
         configuration.servesHTTP = !noHTTP
         configuration.httpHosts = httpHost
         configuration.publicAddress = publicAddress
+        configuration.codecServers = (try? codecServers()) ?? CodecServers()
     }
 }
 

@@ -4,8 +4,8 @@ import ArgumentParser
 enum IneffectiveFlags {
     private static let groups: [(reason: String, withValue: [String], withoutValue: [String])] = [
         (
-            "the page is served on the port of gRPC",
-            ["--ui-port", "--ui-ip", "--ui-asset-path", "--ui-codec-endpoint", "--ui-public-path"],
+            "the web UI is served on the port of gRPC",
+            ["--ui-port", "--ui-ip", "--ui-asset-path", "--ui-public-path"],
             ["--ui-disable-news-fetch"]
         ),
         ("the HTTP API is served on the port of gRPC", ["--http-port"], []),

@@ -13,6 +13,7 @@ package final class WebServer {
     private let node: NodeContext
     private let router: Router
     private let browsers: BrowserGuard
+    private lazy var files = PageFiles(node.configuration.codecServers)
 
     /// The node's server keeps it until it has drained.
     package static func start(in cluster: Cluster) {
@@ -52,10 +53,12 @@ package final class WebServer {
             return exchange.respond(HTTPResponse(status: 403, text: text), as: .permissionDenied)
         }
         if let file {
-            guard node.configuration.servesPage else { return fail(.notFound, "this node serves no page (--headless)") }
+            guard node.configuration.servesPage else {
+                return fail(.notFound, "this node serves no web UI (--headless)")
+            }
             guard verb == "GET" else { return fail(.unimplemented, "this path takes GET") }
-            guard let response = PageFiles.response(file, to: head) else {
-                return fail(.notFound, "the page has no such file")
+            guard let response = files.response(file, to: head) else {
+                return fail(.notFound, "the web UI has no such file")
             }
             return exchange.respond(response)
         }

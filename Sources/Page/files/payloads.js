@@ -1,7 +1,11 @@
 // Payloads and failures as text. JSON is never parsed and written again, so its numbers keep all digits.
+import { decoded, markAsInput } from "./codec.js";
 import { clip, plural, words } from "./format.js";
 
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"?|[{}[\],:]|[^\s{}[\],:"]+/g;
+const ESCAPES = /\\ud[89ab][\da-f]{2}\\ud[c-f][\da-f]{2}|\\u[\da-f]{4}|\\./gi;
+/** These stay escaped: they would break the JSON, be invisible, or reorder the text around them. Joiners are part of words. */
+const UNPRINTABLE = /["\\]|(?!\u200c|\u200d)[\p{C}\p{Zl}\p{Zp}]/u;
 const SHOWN_CHARACTER_COUNT_MAX = 50000;
 const decoder = new TextDecoder();
 
@@ -14,12 +18,26 @@ function decode(base64 = "") {
 /** @param {string} text */
 const encode = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
 
-/** @param {Payload | undefined} payload */
-export function payloadText(payload) {
-  if (!payload) return "";
-  const encoding = decode(payload.metadata?.encoding);
+/**
+ * The same JSON with letters in place of their escapes, which Python writes for all beyond ASCII.
+ * @param {string} json
+ */
+const unescaped = (json) => json.replace(ESCAPES, (escape) => {
+  if (escape.length === 2 || escape.includes("U")) return escape;
+  const character = JSON.parse(`"${escape}"`);
+  return UNPRINTABLE.test(character) ? escape : character;
+});
+
+/** @param {Payload} payload */
+export const encodingOf = (payload) => decode(decoded(payload).metadata?.encoding);
+
+/** @param {Payload | undefined} stored */
+export function payloadText(stored) {
+  if (!stored) return "";
+  const [payload, encoding] = [decoded(stored), encodingOf(stored)];
   if (encoding === "binary/null") return "null";
-  if (!encoding || /^(json|text)\//.test(encoding)) return decode(payload.data);
+  if (encoding.startsWith("json/")) return unescaped(decode(payload.data));
+  if (!encoding || encoding.startsWith("text/")) return decode(payload.data);
   return `(${encoding}, ${plural(atob(payload.data ?? "").length, "byte")})`;
 }
 
@@ -35,15 +53,14 @@ export function payloadValue(payload) {
   }
 }
 
-/** @type {WeakMap<Payloads, string>} */
+/** @type {WeakMap<Payload, string>} */
 const texts = new WeakMap();
 
 /** @param {Payloads | undefined} list */
-export function listText(list) {
-  if (!list) return "";
-  if (!texts.has(list)) texts.set(list, (list.payloads ?? []).map(payloadText).join(", "));
-  return texts.get(list) ?? "";
-}
+export const listText = (list) => (list?.payloads ?? []).map(decoded).map((payload) => {
+  if (!texts.has(payload)) texts.set(payload, payloadText(payload));
+  return texts.get(payload);
+}).join(", ");
 
 /**
  * A memo or search attributes.
@@ -57,7 +74,7 @@ export const fieldsText = (fields = {}) =>
  * @param {string} text
  */
 export function pretty(text) {
-  if (text.length > SHOWN_CHARACTER_COUNT_MAX) return `${clip(text, SHOWN_CHARACTER_COUNT_MAX)}\nDownload the history for all.`;
+  if (text.length > SHOWN_CHARACTER_COUNT_MAX) return `${clip(text, SHOWN_CHARACTER_COUNT_MAX)}\nDownload the history to see the rest.`;
   if (text.length <= 60 || !/^[[{]/.test(text)) return text;
   let depth = 0;
   const line = () => `\n${"  ".repeat(Math.max(0, Math.min(depth, 20)))}`;
@@ -88,20 +105,32 @@ export function splitArguments(text) {
   return values.filter(Boolean);
 }
 
+/** @param {string} json @returns {Payload} */
+export const jsonPayload = (json) => ({ metadata: { encoding: encode("json/plain") }, data: encode(json) });
+
 /** @param {string} text of an input field @returns {Payloads | undefined} */
 export function toPayloads(text) {
-  const payloads = splitArguments(text).map((json) => ({ metadata: { encoding: encode("json/plain") }, data: encode(json) }));
+  const payloads = splitArguments(text).map(jsonPayload).map(markAsInput);
   return payloads.length ? { payloads } : undefined;
+}
+
+/**
+ * SDKs can move the message and the stack trace into a payload, so that a codec encrypts them.
+ * @param {Failure} failure @returns {Failure}
+ */
+function revealed(failure) {
+  const { message, stack_trace: trace } = (failure.encodedAttributes && payloadValue(failure.encodedAttributes)) ?? {};
+  return typeof message === "string" ? { ...failure, message, stackTrace: typeof trace === "string" ? trace : "" } : failure;
 }
 
 /**
  * A failure and its causes, the outermost first.
  * @param {Failure | undefined} failure @returns {Failure[]}
  */
-export const causes = (failure) => (failure ? [failure, ...causes(failure.cause)] : []);
+export const causes = (failure) => (failure ? [revealed(failure), ...causes(failure.cause)] : []);
 
 /** @param {Failure | undefined} failure */
 export function failureText(failure) {
   const type = failure?.applicationFailureInfo?.type ?? words(failure?.timeoutFailureInfo?.timeoutType, "TYPE");
-  return [type, failure?.message].filter(Boolean).join(": ");
+  return [type, failure && revealed(failure).message].filter(Boolean).join(": ");
 }

@@ -1,0 +1,15 @@
+// Why payloads are not readable.
+import { codecState } from "./codec.js";
+import { h } from "./dom.js";
+import { button } from "./parts.js";
+
+export function codecNotice() {
+  if (codecState.problem) {
+    return h("div.notice.stuck", { key: "codec", role: "status" },
+      h("div", h("strong", "Some payloads could not be decoded"), h("p", codecState.problem)),
+      h("div.buttons", button("Try again", codecState.retry)));
+  }
+  return codecState.isMissing && h("p.notice", { key: "codec" },
+    "Some payloads are encrypted. To read them here, run a codec server and start the nodes with ",
+    h("code", "--ui-codec-endpoint URL"), ".");
+}

@@ -1,0 +1,61 @@
+// What the web UI knows of codec servers without calling one. Only the node's document names them: nothing in a link or in the
+// browser's storage can. Answers keep their stored payloads, so downloads and edits never contain decoded data.
+
+/** @type {WeakMap<Payload, Payload>} */
+export const decodings = new WeakMap();
+/** @type {WeakSet<Payload>} */
+export const inputs = new WeakSet();
+
+export const codecState = {
+  /** Why some payloads of the view are not decoded. */
+  problem: "",
+  /** The view has an encrypted payload, and the namespace has no codec server. */
+  isMissing: false,
+  retry() {},
+};
+
+const elements = [.../** @type {NodeListOf<HTMLMetaElement>} */ (document.head.querySelectorAll("meta[name=codec]"))];
+const ENCRYPTED = btoa("binary/encrypted");
+
+/** @param {string} namespace @returns {CodecServer | undefined} */
+export function codecOf(namespace) {
+  const named = (/** @type {string} */ name) => elements.find(({ dataset }) => decodeURIComponent(dataset.namespace ?? "") === name);
+  const element = named(namespace) ?? named("");
+  return element && {
+    namespace,
+    url: element.content.replaceAll("{namespace}", encodeURIComponent(namespace)),
+    passesToken: element.dataset.token === "true",
+    includesCredentials: element.dataset.credentials === "true",
+  };
+}
+
+/** @param {Payload} payload */
+export function decoded(payload) {
+  if (!elements.length && payload.metadata?.encoding === ENCRYPTED) codecState.isMissing = true;
+  return decodings.get(payload) ?? payload;
+}
+
+/**
+ * Only what the user has typed is encoded. A payload that is copied from a run or a schedule is encoded already.
+ * @param {Payload} payload
+ */
+export function markAsInput(payload) {
+  inputs.add(payload);
+  return payload;
+}
+
+/** @param {unknown} answer of the node @param {string | undefined} namespace */
+export async function decodeAll(answer, namespace) {
+  const server = namespace && codecOf(namespace);
+  if (!server) return;
+  await import("./codec-calls.js").then((calls) => calls.decode(answer, server),
+    () => (codecState.problem = "A script of the web UI did not load. Reload this tab."));
+}
+
+/** @param {unknown} request @param {string} namespace */
+export async function encodeInputs(request, namespace) {
+  const server = codecOf(namespace);
+  if (server) await (await import("./codec-calls.js")).encode(request, server);
+}
+
+addEventListener("hashchange", () => Object.assign(codecState, { problem: "", isMissing: false }));

@@ -129,6 +129,10 @@ public struct NodeConfiguration: Sendable {
 
 /// What a node for development has beyond other nodes.
 package struct DevelopmentSettings: Sendable {
+    package enum TimeSkipping: Sendable { case locked, unlocked }
+
+    /// How the clock of `raftoral test-server` starts. Nil on every other node.
+    package var timeSkipping: TimeSkipping?
     /// They are registered before the first client is served.
     package var namespaces: [String] = []
     /// The numbers of their types, by name. They are registered before the first client is served.

@@ -72,7 +72,7 @@ struct DevOptions: ParsableArguments {
 
     @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
 
-    @Flag(help: "Serve no page. The HTTP API stays.")
+    @Flag(help: "Do not serve the web UI. The HTTP API stays available.")
     var headless = false
 
     @Option(help: "trace, debug, info, notice, warn, error, critical or never.")
@@ -88,7 +88,9 @@ struct DevOptions: ParsableArguments {
 
     func run() throws {
         guard nodes > 1 else { return try ServerProcess.run(try settings()) }
-        let logging = ["--log-level=\(try level().rawValue)", "--log-format=\(try settings().logFormat.rawValue)"]
+        let logging = [
+            "--log-level=\(try settings().logLevel.rawValue)", "--log-format=\(try settings().logFormat.rawValue)",
+        ]
         let flags = resources.flags + http.flags + audit.flags + outside.flags + logging
         try LocalCluster.run(addresses: try addresses(), folder: folder, flags: flags)
     }
@@ -123,7 +125,7 @@ struct DevOptions: ParsableArguments {
         // The node has no peers, so nobody needs a name by which other machines know this one.
         var configuration = NodeConfiguration(
             address: address, dataDirectory: folder ?? "/data", bootstrap: true, hostName: "127.0.0.1")
-        configuration.development = try developmentSettings()
+        configuration.development = try Self.development(namespaces: namespace, searchAttributes: searchAttribute)
         configuration.servesPage = !headless
         configuration.auditLog = audit.auditLog
         http.apply(to: &configuration)
@@ -135,7 +137,7 @@ struct DevOptions: ParsableArguments {
         return ServerSettings(
             configuration: configuration, isInMemory: folder == nil,
             adminAddress: adminAddress ?? metricsPort.map { HostPort(host: address.host, port: $0) },
-            logLevel: try level(), logFormat: format,
+            logLevel: try Self.level(named: logLevel), logFormat: format,
             banner: { [configuration] in Self.banner($0.address, configuration, folder: folder, notes: notes) })
     }
 
@@ -155,18 +157,18 @@ struct DevOptions: ParsableArguments {
         return exists && !isDirectory ? file + ".raftoral" : file
     }
 
-    private func level() throws -> Logger.Level {
+    static func level(named name: String) throws -> Logger.Level {
         let synonyms: [String: Logger.Level] = ["warn": .warning, "fatal": .critical, "never": .critical]
-        guard let level = synonyms[logLevel] ?? Logger.Level(rawValue: logLevel) else {
+        guard let level = synonyms[name] ?? Logger.Level(rawValue: name) else {
             throw ValidationError(
-                "--log-level is trace, debug, info, notice, warn, error, critical or never, not '\(logLevel)'.")
+                "--log-level is trace, debug, info, notice, warn, error, critical or never, not '\(name)'.")
         }
         return level
     }
 
-    private func developmentSettings() throws -> DevelopmentSettings {
-        var settings = DevelopmentSettings(namespaces: namespace)
-        for text in searchAttribute {
+    static func development(namespaces: [String], searchAttributes: [String]) throws -> DevelopmentSettings {
+        var settings = DevelopmentSettings(namespaces: namespaces)
+        for text in searchAttributes {
             let parts = text.split(separator: "=", maxSplits: 1).map(String.init)
             guard parts.count == 2, settings.addSearchAttribute(parts[0], type: parts[1]) else {
                 let types = DevelopmentSettings.typeNames.joined(separator: ", ")

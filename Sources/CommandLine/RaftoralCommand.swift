@@ -12,12 +12,14 @@ struct RaftoralCommand: ParsableCommand {
         StateDatabase.skipMemoryStatistics()
         let arguments: [String]
         do throws(ProgramArguments.Malformed) {
-            arguments = Array(try ProgramArguments.read().dropFirst())
+            arguments = TestServerCommand.naming(Array(try ProgramArguments.read().dropFirst()))
         } catch {
             exit(withError: ValidationError(error.description))
         }
         do throws(SettingsFailure) {
-            let invocation = try Invocation(arguments, environment: ProcessInfo.processInfo.environment, root: self)
+            // A test must not depend on the settings that its shell has for other nodes.
+            let environment = arguments.first == TestServerCommand.name ? [:] : ProcessInfo.processInfo.environment
+            let invocation = try Invocation(arguments, environment: environment, root: self)
             if let text = (invocation.mistakes.texts + invocation.unreadableFiles.texts).first {
                 throw SettingsFailure(text)
             }
@@ -89,7 +91,7 @@ struct RaftoralCommand: ParsableCommand {
             LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
             BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
             UICommand.self, ArchiveCommand.self,
-            StandbyCommand.self,
+            StandbyCommand.self, TestServerCommand.self,
         ],
         defaultSubcommand: ServeCommand.self)
 }

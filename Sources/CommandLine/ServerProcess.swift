@@ -91,12 +91,16 @@ final class ServerProcess {
                 try await follow(options)
                 if options.exitWhenPromoted { return end() }
             }
+            let skipsTime = settings.configuration.development?.timeSkipping != nil
             let node = try await RunningNode.start(
                 settings.configuration, on: loop, disk: settings.isInMemory ? MemoryDisk() : FileDisk(),
-                adminAddress: settings.adminAddress, security: settings.security,
+                adminAddress: settings.adminAddress, security: settings.security, logger: Logger(label: "raftoral"),
                 onStop: { process.value.fail($0) },
                 report: { process.value.show($0) },
                 onAdminListening: { Console.out("📊 Admin server listening on http://\($0)") },
+                adjusting: { environment in
+                    if skipsTime { WorkflowClock(environment.clock).control(&environment) }
+                },
                 workflows: { SampleWorkflows.register(in: &$0) })
             self.node = node
             try await announce(node)

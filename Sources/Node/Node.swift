@@ -48,6 +48,7 @@ public final class Node {
         for feature in Self.features { feature.start(in: workflows, cluster.router) }
         ColdStores.start(coldStores, in: workflows)
         cluster.add(workflows)
+        if let skipper = TestService.start(in: workflows, cluster.router) { cluster.add(skipper) }
         cluster.onCommand = workflows.propose
     }
 

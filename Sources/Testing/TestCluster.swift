@@ -54,24 +54,13 @@ public func withTestCluster<Output: Sendable>(
 
 /// The time of a test cluster. It passes like that of the machine, and leaps when the test says so.
 public final class TestTime: Sendable {
-    private struct Clocks {
-        let clock: LeapingClock
-        let workflows: WorkflowClock
-    }
-
-    private let clocks: LoopBound<Clocks>
+    private let clock: LoopBound<WorkflowClock>
     private let lock = Lock()
     nonisolated(unsafe) private var node: RunningNode?
 
-    init(on loop: EventLoop) {
-        let clock = LeapingClock(loop.clock)
-        clocks = LoopBound(Clocks(clock: clock, workflows: WorkflowClock(clock)), to: loop)
-    }
+    init(on loop: EventLoop) { clock = LoopBound(WorkflowClock(loop.clock), to: loop) }
 
-    func control(_ environment: inout Environment) {
-        environment.clock = clocks.value.clock
-        environment.workflowClock = clocks.value.workflows
-    }
+    func control(_ environment: inout Environment) { clock.value.control(&environment) }
 
     func begin(with node: RunningNode) { lock.withLock { self.node = node } }
 
@@ -81,17 +70,14 @@ public final class TestTime: Sendable {
     /// - Parameter patience: for which steps and calls may take, by the clock on the wall, until workflows wait again.
     public func advance(by duration: Duration, patience: Duration = .seconds(30)) async throws {
         guard let node = lock.withLock({ node }) else { return }
-        let clocks = clocks
+        let clock = clock
         var rest = duration.nanoseconds
         repeat {
             try await waitUntilAllRest(node, patience)
             let remaining = rest
             rest -= try await node.call { node in
-                let workflows = clocks.value.workflows
-                let next = node.workflows.millisecondsToNextDeadline.map { Nanoseconds.milliseconds(UInt64($0)) }
-                let leap = min(remaining, next ?? .max, workflows.timeToNextDeadline ?? .max)
-                workflows.leap(leap)
-                node.workflows.timeHasPassed()
+                let leap = min(remaining, node.workflows.timeToNextDeadline(by: clock.value) ?? .max)
+                node.workflows.leap(leap, on: clock.value)
                 return leap
             }
         } while rest > 0

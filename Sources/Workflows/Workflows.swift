@@ -19,6 +19,8 @@ package final class Workflows: GroupService {
     package let runs: Runs
     package let zones: ZoneLoader
     package var nexusQueues: (any FeatureQueues)?
+    /// For workflows that clients start without one. Only the test server sets it.
+    package var defaultExecutionTimeout: Temporal.Duration?
     package let dispatcher: TaskDispatcher
     let registry: WorkflowRegistry
     let ownership: RunOwnership
@@ -293,8 +295,25 @@ package final class Workflows: GroupService {
 
     private var timedJobs: [any TimedJob] { jobs.compactMap { $0 as? any TimedJob } }
 
-    /// Looks for what is due, without waiting for the next tick.
-    package func timeHasPassed() {
+    /// Whether a call waits for the result, or the next events, of a run.
+    package var isRunAwaited: Bool { runs.waiters.count > 0 }
+
+    package var hasPendingQueries: Bool { !dispatcher.queries.isEmpty }
+
+    /// Whether a run that waits for a slot will get one without any deadline: its queue is being read, or has a rate limit.
+    package var isAdmittingRuns: Bool {
+        dispatcher.queues.values.contains { $0.key.kind == .admission && ($0.arrivals != nil || $0.timer != nil) }
+    }
+
+    /// Includes the waits of Swift workflows between attempts. Nil: time alone brings nothing.
+    package func timeToNextDeadline(by clock: WorkflowClock) -> Nanoseconds? {
+        let next = millisecondsToNextDeadline.map { Nanoseconds.milliseconds(min(UInt64($0), UInt64.max / 1_000_000)) }
+        return [next, clock.timeToNextDeadline].compactMap { $0 }.min()
+    }
+
+    /// Advances the clock and looks for what is due, without waiting for the next tick.
+    package func leap(_ duration: Nanoseconds, on clock: WorkflowClock) {
+        clock.leap(duration)
         deadlines.advanceDueRuns()
         for job in timedJobs { job.tick() }
     }

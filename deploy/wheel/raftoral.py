@@ -1,6 +1,7 @@
 """Finds the program that this package has installed.
 
     await WorkflowEnvironment.start_local(dev_server_existing_path=raftoral.program())
+    await WorkflowEnvironment.start_time_skipping(test_server_existing_path=raftoral.program())
 """
 
 from importlib.metadata import files

@@ -128,13 +128,18 @@ package struct NamespaceCalls: FeatureCalls {
 
     // MARK: - Changing
 
+    /// Nil keeps all runs. The test server does that, because a jump of its clock would delete results that a test has yet to read.
+    private func retentionMilliseconds(_ asked: Temporal.Duration?) -> Int64? {
+        node.configuration.development?.timeSkipping == nil ? NamespaceRules.milliseconds(asked) : nil
+    }
+
     func registerNamespace(_ call: any ServiceCall, _ request: Temporal.RegisterNamespaceRequest) {
         guard call.accept(unless: rules.problem(request)) else { return }
         var record = NamespaceRecord(
             name: request.namespace, id: node.makeRunID(), description: request.description,
             ownerEmail: request.ownerEmail,
             data: request.data,
-            retentionMilliseconds: NamespaceRules.milliseconds(request.workflowExecutionRetentionPeriod) ?? 0)
+            retentionMilliseconds: retentionMilliseconds(request.workflowExecutionRetentionPeriod) ?? 0)
         func register(_ cold: ColdStorage?) {
             record.coldBox = cold.map { .coldStorage($0) }
             workflows.execute(.registerNamespace(record: record), in: defaultNamespace, for: call)
@@ -161,7 +166,7 @@ package struct NamespaceCalls: FeatureCalls {
             var update = ExecutionCommand.UpdateNamespace(
                 description: info.description, ownerEmail: info.ownerEmail, data: info.data,
                 retentionMilliseconds: request.config?.workflowExecutionRetentionTtl.map {
-                    NamespaceRules.milliseconds($0) ?? -1
+                    retentionMilliseconds($0) ?? -1
                 } ?? 0,
                 deprecates: info.state == .deprecated)
             let config = request.config ?? .init()

@@ -49,6 +49,8 @@ final class PendingQueries {
         lastNumber = node.random.next() >> 2
     }
 
+    var isEmpty: Bool { queries.isEmpty }
+
     private func run(of query: Query) -> Execution { dispatcher.engine.cache[query.run.id.index] ?? query.run }
 
     // MARK: - Asking

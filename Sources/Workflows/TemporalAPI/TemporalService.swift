@@ -113,6 +113,9 @@ package struct TemporalService: NamespaceService {
         if !request.completionCallbacks.isEmpty {
             request.completionCallbacks = request.completionCallbacks.withLowerCaseHeaders
         }
+        if let timeout = workflows.defaultExecutionTimeout, request.workflowExecutionTimeout.milliseconds == 0 {
+            request.workflowExecutionTimeout = timeout
+        }
         request.shortenDurations()
         return request
     }

@@ -2,11 +2,11 @@ import RaftoralBase
 
 /// A clock that leaps, as that of a machine that was suspended: time passes for workflows, and not for what nodes and connections
 /// wait for.
-final class LeapingClock: Environment.Clock {
-    private let base: any Environment.Clock
-    fileprivate(set) var leaps: Nanoseconds = 0
+private final class LeapingClock: Clock {
+    private let base: any Clock
+    var leaps: Nanoseconds = 0
 
-    init(_ base: any Environment.Clock) { self.base = base }
+    init(_ base: any Clock) { self.base = base }
 
     var now: Nanoseconds { base.now }
     var continuousNow: Nanoseconds { base.continuousNow + leaps }
@@ -17,8 +17,8 @@ final class LeapingClock: Environment.Clock {
     }
 }
 
-/// The clock of workflows: what they wait for is due after a leap, too.
-final class WorkflowClock: Environment.Clock {
+/// The clock of workflows: what they wait for is due after a leap, too. Only nodes for tests have one.
+package final class WorkflowClock: Clock {
     private final class Timer: ScheduledTimer {
         let deadline: Nanoseconds
         private var action: (() -> Void)?
@@ -46,12 +46,18 @@ final class WorkflowClock: Environment.Clock {
     private let clock: LeapingClock
     private var timers: [Timer] = []
 
-    init(_ clock: LeapingClock) { self.clock = clock }
+    package init(_ base: any Clock) { clock = LeapingClock(base) }
 
-    var now: Nanoseconds { clock.now + clock.leaps }
-    var wallMilliseconds: Int64 { clock.wallMilliseconds }
+    /// Makes the cluster's time follow the leaps of this clock.
+    package func control(_ environment: inout Environment) {
+        environment.clock = clock
+        environment.workflowClock = self
+    }
 
-    func schedule(after delay: Nanoseconds, _ action: @escaping () -> Void) -> any ScheduledTimer {
+    package var now: Nanoseconds { clock.now + clock.leaps }
+    package var wallMilliseconds: Int64 { clock.wallMilliseconds }
+
+    package func schedule(after delay: Nanoseconds, _ action: @escaping () -> Void) -> any ScheduledTimer {
         let (deadline, isBeyondTime) = now.addingReportingOverflow(delay)
         let timer = Timer(deadline: isBeyondTime ? .max : deadline, action)
         start(timer)
@@ -66,11 +72,11 @@ final class WorkflowClock: Environment.Clock {
     }
 
     /// Until the next timer is due. Nil: there is none.
-    var timeToNextDeadline: Nanoseconds? {
+    package var timeToNextDeadline: Nanoseconds? {
         timers.filter { !$0.isDone }.map(\.deadline).min().map { $0 - min(now, $0) }
     }
 
-    func leap(_ duration: Nanoseconds) {
+    package func leap(_ duration: Nanoseconds) {
         clock.leaps += duration
         // What is due runs as any timer does: on the loop, after this.
         for timer in timers where !timer.isDone { start(timer) }

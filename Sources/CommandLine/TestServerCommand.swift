@@ -1,0 +1,61 @@
+import ArgumentParser
+import Raftoral
+import RaftoralBase
+import RaftoralCluster
+
+/// The only command whose node can skip time. It has no flag for a data directory, a host or peers, so no real data meets that clock.
+struct TestServerCommand: ParsableCommand {
+    static let name = "test-server"
+    static let configuration = CommandConfiguration(
+        commandName: name, abstract: "Run an in-memory node that skips time, for tests of workflows.",
+        discussion: """
+            Temporal's SDKs start it as 'raftoral PORT'. In Python:
+              WorkflowEnvironment.start_time_skipping(test_server_existing_path=PROGRAM)
+            """)
+
+    /// SDKs give the port as the first argument, without the name of a command.
+    static func naming(_ arguments: [String]) -> [String] {
+        guard let first = arguments.first, !first.isEmpty, first.allSatisfy({ $0.isASCII && $0.isNumber }) else {
+            return arguments
+        }
+        return [name] + arguments
+    }
+
+    @Argument(help: "The port on 127.0.0.1; 0 takes a free one.")
+    var port: UInt16 = 0
+
+    @Flag(help: "Skip time from the start, without waiting for a test to unlock the clock.")
+    var enableTimeSkipping = false
+
+    @Option(name: .shortAndLong, help: "A namespace to register besides 'default'. May be repeated.")
+    var namespace: [String] = []
+
+    @Option(help: "A search attribute to register in every namespace: NAME=TYPE. May be repeated.")
+    var searchAttribute: [String] = []
+
+    @Option(help: "trace, debug, info, notice, warn, error, critical or never.")
+    var logLevel = "warn"
+
+    @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
+
+    func validate() throws { _ = try settings() }
+
+    func run() throws { try ServerProcess.run(try settings()) }
+
+    private func settings() throws -> ServerSettings {
+        var configuration = NodeConfiguration(
+            address: HostPort(host: "127.0.0.1", port: port), dataDirectory: "/data", bootstrap: true,
+            hostName: "127.0.0.1")
+        var development = try DevOptions.development(namespaces: namespace, searchAttributes: searchAttribute)
+        development.timeSkipping = enableTimeSkipping ? .unlocked : .locked
+        configuration.development = development
+        configuration.servesPage = true
+        configuration.limits.node.shutdownGraceMilliseconds = 250
+        outside.apply(to: &configuration)
+        return ServerSettings(
+            configuration: configuration, isInMemory: true, logLevel: try DevOptions.level(named: logLevel),
+            logFormat: .text,
+            banner: { ["Raftoral test server (in memory, skips time) at \($0.address), web UI: http://\($0.address)/"] }
+        )
+    }
+}

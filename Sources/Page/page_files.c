@@ -43,6 +43,18 @@ static const uint8_t file_cluster_js[] = {
 #embed "files/cluster.js"
 };
 
+static const uint8_t file_codec_calls_js[] = {
+#embed "files/codec-calls.js"
+};
+
+static const uint8_t file_codec_notice_js[] = {
+#embed "files/codec-notice.js"
+};
+
+static const uint8_t file_codec_js[] = {
+#embed "files/codec.js"
+};
+
 static const uint8_t file_deployments_js[] = {
 #embed "files/deployments.js"
 };
@@ -142,6 +154,9 @@ static const raftoral_page_file files[] = {
     {"batches.js", file_batches_js, sizeof file_batches_js},
     {"bulk.js", file_bulk_js, sizeof file_bulk_js},
     {"cluster.js", file_cluster_js, sizeof file_cluster_js},
+    {"codec-calls.js", file_codec_calls_js, sizeof file_codec_calls_js},
+    {"codec-notice.js", file_codec_notice_js, sizeof file_codec_notice_js},
+    {"codec.js", file_codec_js, sizeof file_codec_js},
     {"deployments.js", file_deployments_js, sizeof file_deployments_js},
     {"dialog.js", file_dialog_js, sizeof file_dialog_js},
     {"dom.js", file_dom_js, sizeof file_dom_js},

@@ -650,8 +650,8 @@ extension ExecutionCommand {
     @inlinable package static func update(request: Temporal.UpdateWorkflowExecutionRequest) -> Self {
         .update(.init(request: request))
     }
-    @inlinable package static func reset(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:]) -> Self {
-        .reset(.init(runID: runID, request: request, forgotten: forgotten, pieceByteCount: pieceByteCount, nextRunID: nextRunID, lastChildRuns: lastChildRuns))
+    @inlinable package static func reset(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:], repair: Repair? = nil) -> Self {
+        .reset(.init(runID: runID, request: request, forgotten: forgotten, pieceByteCount: pieceByteCount, nextRunID: nextRunID, lastChildRuns: lastChildRuns, repair: repair))
     }
     @inlinable package static func pauseActivity(request: Temporal.PauseActivityExecutionRequest) -> Self {
         .pauseActivity(.init(request: request))
@@ -776,8 +776,8 @@ extension ExecutionCommand {
     @inlinable package static func endCount(type: String = "", countingIndex: LogIndex = 0) -> Self {
         .endCount(.init(type: type, countingIndex: countingIndex))
     }
-    @inlinable package static func startBatch(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil) -> Self {
-        .startBatch(.init(request: request, totalCount: totalCount, position: position, fingerprint: fingerprint, selection: selection))
+    @inlinable package static func startBatch(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil) -> Self {
+        .startBatch(.init(request: request, totalCount: totalCount, position: position, fingerprint: fingerprint, selection: selection, variant: variant))
     }
     @inlinable package static func batchStep(job: LogIndex = 0, doneCount: Int64 = 0, commands: [[UInt8]] = [], position: ListPosition? = nil, problem: String = "", firstRunID: String = "", mayWait: Bool = false, newestRunID: String = "", isPart: Bool = false, partCount: Int64 = 0) -> Self {
         .batchStep(.init(job: job, doneCount: doneCount, commands: commands, position: position, problem: problem, firstRunID: firstRunID, mayWait: mayWait, newestRunID: newestRunID, isPart: isPart, partCount: partCount))

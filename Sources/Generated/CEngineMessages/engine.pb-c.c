@@ -1105,6 +1105,51 @@ void   raftoral__engine__batch_job__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__batch_job__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__batch_variant__init
+                     (Raftoral__Engine__BatchVariant         *message)
+{
+  static const Raftoral__Engine__BatchVariant init_value = RAFTORAL__ENGINE__BATCH_VARIANT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__batch_variant__get_packed_size
+                     (const Raftoral__Engine__BatchVariant *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_variant__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__batch_variant__pack
+                     (const Raftoral__Engine__BatchVariant *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_variant__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__batch_variant__pack_to_buffer
+                     (const Raftoral__Engine__BatchVariant *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__batch_variant__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__BatchVariant *
+       raftoral__engine__batch_variant__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__BatchVariant *)
+     protobuf_c_message_unpack (&raftoral__engine__batch_variant__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__batch_variant__free_unpacked
+                     (Raftoral__Engine__BatchVariant *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__batch_variant__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__batch_selection__init
                      (Raftoral__Engine__BatchSelection         *message)
 {
@@ -1751,6 +1796,51 @@ void   raftoral__engine__reset_execution__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raftoral__engine__reset_execution__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__repair__init
+                     (Raftoral__Engine__Repair         *message)
+{
+  static const Raftoral__Engine__Repair init_value = RAFTORAL__ENGINE__REPAIR__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__repair__get_packed_size
+                     (const Raftoral__Engine__Repair *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__repair__pack
+                     (const Raftoral__Engine__Repair *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__repair__pack_to_buffer
+                     (const Raftoral__Engine__Repair *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__Repair *
+       raftoral__engine__repair__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__Repair *)
+     protobuf_c_message_unpack (&raftoral__engine__repair__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__repair__free_unpacked
+                     (Raftoral__Engine__Repair *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__repair__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raftoral__engine__reset_piece__init
@@ -6767,7 +6857,7 @@ const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descripto
   (ProtobufCMessageInit) raftoral__engine__change_run_options__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descriptors[17] =
 {
   {
     "number",
@@ -6961,6 +7051,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__batch_job__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "variant",
+    180,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchJob, variant),
+    &raftoral__engine__batch_variant__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   6,   /* field[6] = closed_milliseconds */
@@ -6978,14 +7080,16 @@ static const unsigned raftoral__engine__batch_job__field_indices_by_name[] = {
   5,   /* field[5] = started_milliseconds */
   4,   /* field[4] = state */
   7,   /* field[7] = total_count */
+  16,   /* field[16] = variant */
   14,   /* field[14] = wait */
 };
-static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[3 + 1] =
+static const ProtobufCIntRange raftoral__engine__batch_job__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 140, 12 },
   { 170, 15 },
-  { 0, 16 }
+  { 180, 16 },
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
 {
@@ -6995,11 +7099,75 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor =
   "Raftoral__Engine__BatchJob",
   "raftoral.engine",
   sizeof(Raftoral__Engine__BatchJob),
-  16,
+  17,
   raftoral__engine__batch_job__field_descriptors,
   raftoral__engine__batch_job__field_indices_by_name,
-  3,  raftoral__engine__batch_job__number_ranges,
+  4,  raftoral__engine__batch_job__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__batch_job__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__batch_variant__field_descriptors[3] =
+{
+  {
+    "repairs",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, repairs),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "allows_repeats",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, allows_repeats),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pauses",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__BatchVariant, pauses),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__batch_variant__field_indices_by_name[] = {
+  1,   /* field[1] = allows_repeats */
+  2,   /* field[2] = pauses */
+  0,   /* field[0] = repairs */
+};
+static const ProtobufCIntRange raftoral__engine__batch_variant__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.BatchVariant",
+  "BatchVariant",
+  "Raftoral__Engine__BatchVariant",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__BatchVariant),
+  3,
+  raftoral__engine__batch_variant__field_descriptors,
+  raftoral__engine__batch_variant__field_indices_by_name,
+  1,  raftoral__engine__batch_variant__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__batch_variant__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__batch_selection__field_descriptors[2] =
@@ -7053,7 +7221,7 @@ const ProtobufCMessageDescriptor raftoral__engine__batch_selection__descriptor =
   (ProtobufCMessageInit) raftoral__engine__batch_selection__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descriptors[6] =
 {
   {
     "request",
@@ -7115,6 +7283,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__start_batch__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "variant",
+    180,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__StartBatch, variant),
+    &raftoral__engine__batch_variant__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__start_batch__field_indices_by_name[] = {
   3,   /* field[3] = fingerprint */
@@ -7122,12 +7302,14 @@ static const unsigned raftoral__engine__start_batch__field_indices_by_name[] = {
   0,   /* field[0] = request */
   4,   /* field[4] = selection */
   1,   /* field[1] = total_count */
+  5,   /* field[5] = variant */
 };
-static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__start_batch__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 140, 4 },
-  { 0, 5 }
+  { 180, 5 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
 {
@@ -7137,10 +7319,10 @@ const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor =
   "Raftoral__Engine__StartBatch",
   "raftoral.engine",
   sizeof(Raftoral__Engine__StartBatch),
-  5,
+  6,
   raftoral__engine__start_batch__field_descriptors,
   raftoral__engine__start_batch__field_indices_by_name,
-  2,  raftoral__engine__start_batch__number_ranges,
+  3,  raftoral__engine__start_batch__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__start_batch__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -8016,7 +8198,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_r
   (ProtobufCMessageInit) raftoral__engine__reset_execution__last_child_runs_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_descriptors[7] =
 {
   {
     "run_id",
@@ -8090,19 +8272,32 @@ static const ProtobufCFieldDescriptor raftoral__engine__reset_execution__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "repair",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ResetExecution, repair),
+    &raftoral__engine__repair__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__reset_execution__field_indices_by_name[] = {
   2,   /* field[2] = forgotten */
   5,   /* field[5] = last_child_runs */
   4,   /* field[4] = next_run_id */
   3,   /* field[3] = piece_byte_count */
+  6,   /* field[6] = repair */
   1,   /* field[1] = request */
   0,   /* field[0] = run_id */
 };
 static const ProtobufCIntRange raftoral__engine__reset_execution__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
 {
@@ -8112,11 +8307,62 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   "Raftoral__Engine__ResetExecution",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ResetExecution),
-  6,
+  7,
   raftoral__engine__reset_execution__field_descriptors,
   raftoral__engine__reset_execution__field_indices_by_name,
   1,  raftoral__engine__reset_execution__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[2] =
+{
+  {
+    "previous_started_event_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Repair, previous_started_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retried_event_ids",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__Repair, n_retried_event_ids),
+    offsetof(Raftoral__Engine__Repair, retried_event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
+  0,   /* field[0] = previous_started_event_id */
+  1,   /* field[1] = retried_event_ids */
+};
+static const ProtobufCIntRange raftoral__engine__repair__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.Repair",
+  "Repair",
+  "Raftoral__Engine__Repair",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__Repair),
+  2,
+  raftoral__engine__repair__field_descriptors,
+  raftoral__engine__repair__field_indices_by_name,
+  1,  raftoral__engine__repair__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__repair__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__reset_piece__field_descriptors[3] =

@@ -862,6 +862,96 @@ void   raftoral__start_batch_repair_response__free_unpacked
   assert(message->base.descriptor == &raftoral__start_batch_repair_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__start_batch_pause_request__init
+                     (Raftoral__StartBatchPauseRequest         *message)
+{
+  static const Raftoral__StartBatchPauseRequest init_value = RAFTORAL__START_BATCH_PAUSE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__start_batch_pause_request__get_packed_size
+                     (const Raftoral__StartBatchPauseRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_pause_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__start_batch_pause_request__pack
+                     (const Raftoral__StartBatchPauseRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_pause_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__start_batch_pause_request__pack_to_buffer
+                     (const Raftoral__StartBatchPauseRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_pause_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StartBatchPauseRequest *
+       raftoral__start_batch_pause_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StartBatchPauseRequest *)
+     protobuf_c_message_unpack (&raftoral__start_batch_pause_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__start_batch_pause_request__free_unpacked
+                     (Raftoral__StartBatchPauseRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__start_batch_pause_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__start_batch_pause_response__init
+                     (Raftoral__StartBatchPauseResponse         *message)
+{
+  static const Raftoral__StartBatchPauseResponse init_value = RAFTORAL__START_BATCH_PAUSE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__start_batch_pause_response__get_packed_size
+                     (const Raftoral__StartBatchPauseResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__start_batch_pause_response__pack
+                     (const Raftoral__StartBatchPauseResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__start_batch_pause_response__pack_to_buffer
+                     (const Raftoral__StartBatchPauseResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__StartBatchPauseResponse *
+       raftoral__start_batch_pause_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__StartBatchPauseResponse *)
+     protobuf_c_message_unpack (&raftoral__start_batch_pause_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__start_batch_pause_response__free_unpacked
+                     (Raftoral__StartBatchPauseResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__start_batch_pause_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__namespace_usage__init
                      (Raftoral__NamespaceUsage         *message)
 {
@@ -2438,7 +2528,7 @@ const ProtobufCMessageDescriptor raftoral__overall_summary__descriptor =
   (ProtobufCMessageInit) raftoral__overall_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__namespace_summary__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__namespace_summary__field_descriptors[6] =
 {
   {
     "name",
@@ -2500,18 +2590,31 @@ static const ProtobufCFieldDescriptor raftoral__namespace_summary__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "role",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__NamespaceSummary, role),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__namespace_summary__field_indices_by_name[] = {
   3,   /* field[3] = failed_count */
   0,   /* field[0] = name */
   4,   /* field[4] = problem_count */
+  5,   /* field[5] = role */
   1,   /* field[1] = running_count */
   2,   /* field[2] = stuck_count */
 };
 static const ProtobufCIntRange raftoral__namespace_summary__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__namespace_summary__descriptor =
 {
@@ -2521,14 +2624,14 @@ const ProtobufCMessageDescriptor raftoral__namespace_summary__descriptor =
   "Raftoral__NamespaceSummary",
   "raftoral",
   sizeof(Raftoral__NamespaceSummary),
-  5,
+  6,
   raftoral__namespace_summary__field_descriptors,
   raftoral__namespace_summary__field_indices_by_name,
   1,  raftoral__namespace_summary__number_ranges,
   (ProtobufCMessageInit) raftoral__namespace_summary__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__failure_group__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__failure_group__field_descriptors[8] =
 {
   {
     "namespace",
@@ -2614,10 +2717,23 @@ static const ProtobufCFieldDescriptor raftoral__failure_group__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_estimate",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FailureGroup, is_estimate),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__failure_group__field_indices_by_name[] = {
   2,   /* field[2] = count */
   4,   /* field[4] = first_milliseconds */
+  7,   /* field[7] = is_estimate */
   5,   /* field[5] = last_milliseconds */
   0,   /* field[0] = namespace */
   6,   /* field[6] = newest */
@@ -2627,7 +2743,7 @@ static const unsigned raftoral__failure_group__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__failure_group__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__failure_group__descriptor =
 {
@@ -2637,7 +2753,7 @@ const ProtobufCMessageDescriptor raftoral__failure_group__descriptor =
   "Raftoral__FailureGroup",
   "raftoral",
   sizeof(Raftoral__FailureGroup),
-  7,
+  8,
   raftoral__failure_group__field_descriptors,
   raftoral__failure_group__field_indices_by_name,
   1,  raftoral__failure_group__number_ranges,
@@ -2990,7 +3106,7 @@ const ProtobufCMessageDescriptor raftoral__search_workflows_response__descriptor
   (ProtobufCMessageInit) raftoral__search_workflows_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__plan_repair_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__plan_repair_request__field_descriptors[5] =
 {
   {
     "namespace",
@@ -3040,9 +3156,22 @@ static const ProtobufCFieldDescriptor raftoral__plan_repair_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "event_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__PlanRepairRequest, event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__plan_repair_request__field_indices_by_name[] = {
   3,   /* field[3] = allows_repeats */
+  4,   /* field[4] = event_id */
   0,   /* field[0] = namespace */
   2,   /* field[2] = run */
   1,   /* field[1] = workflow_id */
@@ -3050,7 +3179,7 @@ static const unsigned raftoral__plan_repair_request__field_indices_by_name[] = {
 static const ProtobufCIntRange raftoral__plan_repair_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
 {
@@ -3060,7 +3189,7 @@ const ProtobufCMessageDescriptor raftoral__plan_repair_request__descriptor =
   "Raftoral__PlanRepairRequest",
   "raftoral",
   sizeof(Raftoral__PlanRepairRequest),
-  4,
+  5,
   raftoral__plan_repair_request__field_descriptors,
   raftoral__plan_repair_request__field_indices_by_name,
   1,  raftoral__plan_repair_request__number_ranges,
@@ -3752,6 +3881,140 @@ const ProtobufCMessageDescriptor raftoral__start_batch_repair_response__descript
   raftoral__start_batch_repair_response__field_indices_by_name,
   0,  raftoral__start_batch_repair_response__number_ranges,
   (ProtobufCMessageInit) raftoral__start_batch_repair_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__start_batch_pause_request__field_descriptors[7] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchPauseRequest, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "query",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchPauseRequest, query),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "activity_type",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchPauseRequest, activity_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "job_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchPauseRequest, job_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reason",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchPauseRequest, reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "identity",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchPauseRequest, identity),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs_per_second",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_DOUBLE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__StartBatchPauseRequest, runs_per_second),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__start_batch_pause_request__field_indices_by_name[] = {
+  2,   /* field[2] = activity_type */
+  5,   /* field[5] = identity */
+  3,   /* field[3] = job_id */
+  0,   /* field[0] = namespace */
+  1,   /* field[1] = query */
+  4,   /* field[4] = reason */
+  6,   /* field[6] = runs_per_second */
+};
+static const ProtobufCIntRange raftoral__start_batch_pause_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raftoral__start_batch_pause_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StartBatchPauseRequest",
+  "StartBatchPauseRequest",
+  "Raftoral__StartBatchPauseRequest",
+  "raftoral",
+  sizeof(Raftoral__StartBatchPauseRequest),
+  7,
+  raftoral__start_batch_pause_request__field_descriptors,
+  raftoral__start_batch_pause_request__field_indices_by_name,
+  1,  raftoral__start_batch_pause_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__start_batch_pause_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__start_batch_pause_response__field_descriptors NULL
+#define raftoral__start_batch_pause_response__field_indices_by_name NULL
+#define raftoral__start_batch_pause_response__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__start_batch_pause_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.StartBatchPauseResponse",
+  "StartBatchPauseResponse",
+  "Raftoral__StartBatchPauseResponse",
+  "raftoral",
+  sizeof(Raftoral__StartBatchPauseResponse),
+  0,
+  raftoral__start_batch_pause_response__field_descriptors,
+  raftoral__start_batch_pause_response__field_indices_by_name,
+  0,  raftoral__start_batch_pause_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__start_batch_pause_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__namespace_usage__field_descriptors[5] =
@@ -6326,17 +6589,19 @@ void raftoral__diagnosis_service__init (Raftoral__DiagnosisService_Service *serv
                                      &raftoral__diagnosis_service__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor raftoral__repair_service__method_descriptors[4] =
+static const ProtobufCMethodDescriptor raftoral__repair_service__method_descriptors[5] =
 {
   { "PlanRepair", &raftoral__plan_repair_request__descriptor, &raftoral__repair_plan__descriptor },
   { "RepairRun", &raftoral__repair_run_request__descriptor, &raftoral__repair_run_response__descriptor },
   { "PlanBatchRepair", &raftoral__plan_batch_repair_request__descriptor, &raftoral__plan_batch_repair_response__descriptor },
   { "StartBatchRepair", &raftoral__start_batch_repair_request__descriptor, &raftoral__start_batch_repair_response__descriptor },
+  { "StartBatchPause", &raftoral__start_batch_pause_request__descriptor, &raftoral__start_batch_pause_response__descriptor },
 };
 const unsigned raftoral__repair_service__method_indices_by_name[] = {
   2,        /* PlanBatchRepair */
   0,        /* PlanRepair */
   1,        /* RepairRun */
+  4,        /* StartBatchPause */
   3         /* StartBatchRepair */
 };
 const ProtobufCServiceDescriptor raftoral__repair_service__descriptor =
@@ -6346,7 +6611,7 @@ const ProtobufCServiceDescriptor raftoral__repair_service__descriptor =
   "RepairService",
   "Raftoral__RepairService",
   "raftoral",
-  4,
+  5,
   raftoral__repair_service__method_descriptors,
   raftoral__repair_service__method_indices_by_name
 };
@@ -6381,6 +6646,14 @@ void raftoral__repair_service__start_batch_repair(ProtobufCService *service,
 {
   assert(service->descriptor == &raftoral__repair_service__descriptor);
   service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__repair_service__start_batch_pause(ProtobufCService *service,
+                                                 const Raftoral__StartBatchPauseRequest *input,
+                                                 Raftoral__StartBatchPauseResponse_Closure closure,
+                                                 void *closure_data)
+{
+  assert(service->descriptor == &raftoral__repair_service__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
                                      Raftoral__RepairService_ServiceDestroy destroy)

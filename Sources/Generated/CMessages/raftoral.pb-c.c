@@ -12959,7 +12959,7 @@ const ProtobufCMessageDescriptor raftoral__group_status__descriptor =
   (ProtobufCMessageInit) raftoral__group_status__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__cluster_status_response__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__cluster_status_response__field_descriptors[8] =
 {
   {
     "node_id",
@@ -13045,11 +13045,24 @@ static const ProtobufCFieldDescriptor raftoral__cluster_status_response__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_development",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterStatusResponse, is_development),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__cluster_status_response__field_indices_by_name[] = {
   2,   /* field[2] = address */
   1,   /* field[1] = cluster_id */
   5,   /* field[5] = groups */
+  7,   /* field[7] = is_development */
   4,   /* field[4] = members */
   0,   /* field[0] = node_id */
   6,   /* field[6] = protocol_level */
@@ -13058,7 +13071,7 @@ static const unsigned raftoral__cluster_status_response__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__cluster_status_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__cluster_status_response__descriptor =
 {
@@ -13068,7 +13081,7 @@ const ProtobufCMessageDescriptor raftoral__cluster_status_response__descriptor =
   "Raftoral__ClusterStatusResponse",
   "raftoral",
   sizeof(Raftoral__ClusterStatusResponse),
-  7,
+  8,
   raftoral__cluster_status_response__field_descriptors,
   raftoral__cluster_status_response__field_indices_by_name,
   1,  raftoral__cluster_status_response__number_ranges,

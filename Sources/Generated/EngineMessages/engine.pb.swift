@@ -1502,8 +1502,9 @@ public struct BatchJob: ComparedByEncoding {
     public var wait: String
     /// Who has started it, as events have it.
     public var principal: [UInt8]
+    public var variant: BatchVariant?
 
-    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "", principal: [UInt8] = []) {
+    public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "", principal: [UInt8] = [], variant: BatchVariant? = nil) {
         self.number = number
         self.namespace = namespace
         self.request = request
@@ -1520,6 +1521,7 @@ public struct BatchJob: ComparedByEncoding {
         self.partCount = partCount
         self.wait = wait
         self.principal = principal
+        self.variant = variant
     }
 }
 
@@ -1553,10 +1555,12 @@ extension BatchJob: ProtobufMessage {
             selection: try FieldReader.message(raw.pointee.selection),
             partCount: raw.pointee.part_count,
             wait: try FieldReader.text(raw.pointee.wait, "raftoral.engine.BatchJob.wait"),
-            principal: FieldReader.bytes(raw.pointee.principal))
+            principal: FieldReader.bytes(raw.pointee.principal),
+            variant: try FieldReader.message(raw.pointee.variant))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if !self.wait.isEmpty { writer.text(142, self.wait) }
         if self.partCount != 0 { writer.varint(141, UInt64(truncatingIfNeeded: self.partCount)) }
@@ -1573,6 +1577,48 @@ extension BatchJob: ProtobufMessage {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(3, since: mark) }
         if self.namespace != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.namespace)) }
         if self.number.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.number.rawValue)) }
+    }
+}
+
+/// What a job does that Temporal's request cannot express. From protocol level 8 on.
+public struct BatchVariant: ComparedByEncoding {
+    /// A reset takes each run to just before its fault.
+    public var repairs: Bool
+    public var allowsRepeats: Bool
+    /// The job pauses the activities whose options its request would change.
+    public var pauses: Bool
+
+    public init(repairs: Bool = false, allowsRepeats: Bool = false, pauses: Bool = false) {
+        self.repairs = repairs
+        self.allowsRepeats = allowsRepeats
+        self.pauses = pauses
+    }
+}
+
+extension BatchVariant: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__BatchVariant
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__batch_variant__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.BatchVariant" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__batch_variant__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            repairs: raw.pointee.repairs != 0,
+            allowsRepeats: raw.pointee.allows_repeats != 0,
+            pauses: raw.pointee.pauses != 0)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.pauses { writer.varint(3, self.pauses ? 1 : 0) }
+        if self.allowsRepeats { writer.varint(2, self.allowsRepeats ? 1 : 0) }
+        if self.repairs { writer.varint(1, self.repairs ? 1 : 0) }
     }
 }
 
@@ -1623,13 +1669,15 @@ extension ExecutionCommand {
         public var fingerprint: UInt64
         /// From protocol level 8 on.
         public var selection: BatchSelection?
+        public var variant: BatchVariant?
 
-        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil) {
+        public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil) {
             self.request = request
             self.totalCount = totalCount
             self.position = position
             self.fingerprint = fingerprint
             self.selection = selection
+            self.variant = variant
         }
     }
 }
@@ -1644,10 +1692,12 @@ extension ExecutionCommand.StartBatch: ProtobufMapped {
             totalCount: raw.pointee.total_count,
             position: try FieldReader.message(raw.pointee.position),
             fingerprint: raw.pointee.fingerprint,
-            selection: try FieldReader.message(raw.pointee.selection))
+            selection: try FieldReader.message(raw.pointee.selection),
+            variant: try FieldReader.message(raw.pointee.variant))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if let value = self.selection { do { let mark = writer.count; value.write(to: &writer); writer.header(140, since: mark) } }
         if self.fingerprint != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.fingerprint)) }
         if let value = self.position { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -2061,14 +2111,17 @@ extension ExecutionCommand {
         public var nextRunID: String
         /// From protocol level 8 on: the last run of each open child that has had several, by the id of its first run.
         public var lastChildRuns: [String: String]
+        /// From protocol level 8 on.
+        public var repair: Repair?
 
-        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:]) {
+        public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:], repair: Repair? = nil) {
             self.runID = runID
             self.request = request
             self.forgotten = forgotten
             self.pieceByteCount = pieceByteCount
             self.nextRunID = nextRunID
             self.lastChildRuns = lastChildRuns
+            self.repair = repair
         }
     }
 }
@@ -2084,16 +2137,57 @@ extension ExecutionCommand.Reset: ProtobufMapped {
             forgotten: try FieldReader.list(raw.pointee.n_forgotten, raw.pointee.forgotten) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ResetExecution.forgotten") },
             pieceByteCount: raw.pointee.piece_byte_count,
             nextRunID: try FieldReader.text(raw.pointee.next_run_id, "raftoral.engine.ResetExecution.next_run_id"),
-            lastChildRuns: try FieldReader.map(raw.pointee.n_last_child_runs, raw.pointee.last_child_runs) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.ResetExecution.last_child_runs"), try FieldReader.text(entry.pointee.value, "raftoral.engine.ResetExecution.last_child_runs")) })
+            lastChildRuns: try FieldReader.map(raw.pointee.n_last_child_runs, raw.pointee.last_child_runs) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.ResetExecution.last_child_runs"), try FieldReader.text(entry.pointee.value, "raftoral.engine.ResetExecution.last_child_runs")) },
+            repair: try FieldReader.message(raw.pointee.repair))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if let value = self.repair { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if !self.lastChildRuns.isEmpty { for (key, element) in FieldWriter.descending(self.lastChildRuns) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
         if !self.nextRunID.isEmpty { writer.text(5, self.nextRunID) }
         if self.pieceByteCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.pieceByteCount)) }
         for element in self.forgotten.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
         if !self.runID.isEmpty { writer.text(1, self.runID) }
+    }
+}
+
+/// Makes a reset keep the results of the activities that were open at its point, which may lie between two workflow tasks.
+/// It is outdated unless its run is the newest of the workflow.
+public struct Repair: ComparedByEncoding {
+    /// Of the run, which must not have completed a further workflow task.
+    public var previousStartedEventID: Int64
+    /// That began the steps whose outcomes are dropped.
+    public var retriedEventIDs: [Int64]
+
+    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = []) {
+        self.previousStartedEventID = previousStartedEventID
+        self.retriedEventIDs = retriedEventIDs
+    }
+}
+
+extension Repair: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__Repair
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__repair__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.Repair" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__repair__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            previousStartedEventID: raw.pointee.previous_started_event_id,
+            retriedEventIDs: FieldReader.numbers(raw.pointee.n_retried_event_ids, raw.pointee.retried_event_ids))
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if !self.retriedEventIDs.isEmpty { let mark = writer.count; for element in self.retriedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(2, since: mark) }
+        if self.previousStartedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.previousStartedEventID)) }
     }
 }
 

@@ -29,6 +29,8 @@ package enum AllMessages {
         PlanBatchRepairResponse.self,
         StartBatchRepairRequest.self,
         StartBatchRepairResponse.self,
+        StartBatchPauseRequest.self,
+        StartBatchPauseResponse.self,
         NamespaceUsage.self,
         WorkflowProblem.self,
         WaitCount.self,

@@ -58,6 +58,7 @@ extension Method {
         Method("/raftoral.RepairService/RepairRun", role: .operator_, audit: .admin, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1 workflowId=2 runId=3", answeredTarget: "runId=1"),
         Method("/raftoral.RepairService/PlanBatchRepair", role: .reader, audit: .none, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, size: .largeAnswer, target: "namespace=1"),
         Method("/raftoral.RepairService/StartBatchRepair", role: .operator_, audit: .admin, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1 jobId=4"),
+        Method("/raftoral.RepairService/StartBatchPause", role: .operator_, audit: .admin, namespace: .existing, level: 8, needsRuns: true, whenUnready: .leaves, target: "namespace=1 jobId=4"),
         Method("/raftoral.SignInService/GetSignIn", role: .anyone, audit: .none),
         Method("/raftoral.SignInService/BeginSignIn", role: .anyone, audit: .none),
         Method("/raftoral.SignInService/FinishSignIn", role: .anyone, audit: .none),

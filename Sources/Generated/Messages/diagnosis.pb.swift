@@ -233,12 +233,12 @@ public struct GetOverviewResponse: WireMessage {
     public var learnsAboutWorkers: Bool
     /// That the caller may read.
     public var namespaces: [String]
-    /// Of activities without a workflow, which the other counts leave out.
+    /// Of standalone activities, which the other counts leave out.
     public var runningActivityCount: UInt64
     public var stuckActivityCount: UInt64
     /// To URLs, that have failed twice and are tried again.
     public var failingCallbackCount: UInt64
-    /// Likewise, of Nexus operations without a workflow.
+    /// Likewise, of standalone Nexus operations.
     public var runningOperationCount: UInt64
     public var stuckOperationCount: UInt64
     /// Of the caller in the namespace: reader, operator or admin.
@@ -410,13 +410,16 @@ public struct NamespaceSummary: WireMessage {
     public var failedCount: UInt64
     /// Not 0: the namespace needs attention.
     public var problemCount: UInt32
+    /// Of the caller: reader, operator or admin.
+    public var role: String
 
-    public init(name: String = "", runningCount: UInt64 = 0, stuckCount: UInt64 = 0, failedCount: UInt64 = 0, problemCount: UInt32 = 0) {
+    public init(name: String = "", runningCount: UInt64 = 0, stuckCount: UInt64 = 0, failedCount: UInt64 = 0, problemCount: UInt32 = 0, role: String = "") {
         self.name = name
         self.runningCount = runningCount
         self.stuckCount = stuckCount
         self.failedCount = failedCount
         self.problemCount = problemCount
+        self.role = role
     }
 }
 
@@ -439,10 +442,12 @@ extension NamespaceSummary: ProtobufMessage {
             runningCount: raw.pointee.running_count,
             stuckCount: raw.pointee.stuck_count,
             failedCount: raw.pointee.failed_count,
-            problemCount: raw.pointee.problem_count)
+            problemCount: raw.pointee.problem_count,
+            role: try FieldReader.text(raw.pointee.role, "raftoral.NamespaceSummary.role"))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.role.isEmpty { writer.text(6, self.role) }
         if self.problemCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.problemCount)) }
         if self.failedCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.failedCount)) }
         if self.stuckCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.stuckCount)) }
@@ -462,8 +467,10 @@ public struct FailureGroup: WireMessage {
     public var lastMilliseconds: Int64
     /// Its summary is the title of the group.
     public var newest: RunFailure
+    /// The group is too large for an exact count.
+    public var isEstimate: Bool
 
-    public init(namespace: String = "", type: String = "", count: UInt64 = 0, query: String = "", firstMilliseconds: Int64 = 0, lastMilliseconds: Int64 = 0, newest: RunFailure) {
+    public init(namespace: String = "", type: String = "", count: UInt64 = 0, query: String = "", firstMilliseconds: Int64 = 0, lastMilliseconds: Int64 = 0, newest: RunFailure, isEstimate: Bool = false) {
         self.namespace = namespace
         self.type = type
         self.count = count
@@ -471,6 +478,7 @@ public struct FailureGroup: WireMessage {
         self.firstMilliseconds = firstMilliseconds
         self.lastMilliseconds = lastMilliseconds
         self.newest = newest
+        self.isEstimate = isEstimate
     }
 }
 
@@ -495,10 +503,12 @@ extension FailureGroup: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "raftoral.FailureGroup.query"),
             firstMilliseconds: raw.pointee.first_milliseconds,
             lastMilliseconds: raw.pointee.last_milliseconds,
-            newest: try FieldReader.messageOrBlank(raw.pointee.newest))
+            newest: try FieldReader.messageOrBlank(raw.pointee.newest),
+            isEstimate: raw.pointee.is_estimate != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.isEstimate { writer.varint(8, self.isEstimate ? 1 : 0) }
         do { let mark = writer.count; self.newest.write(to: &writer); writer.header(7, since: mark) }
         if self.lastMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.lastMilliseconds)) }
         if self.firstMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.firstMilliseconds)) }
@@ -733,12 +743,15 @@ public struct PlanRepairRequest: WireMessage {
     public var run: String
     /// Steps before the fault may run again where no point avoids that.
     public var allowsRepeats: Bool
+    /// Not 0: describes ResetWorkflowExecution to this event instead.
+    public var eventID: Int64
 
-    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false) {
+    public init(namespace: String = "", workflowID: String = "", run: String = "", allowsRepeats: Bool = false, eventID: Int64 = 0) {
         self.namespace = namespace
         self.workflowID = workflowID
         self.run = run
         self.allowsRepeats = allowsRepeats
+        self.eventID = eventID
     }
 }
 
@@ -760,10 +773,12 @@ extension PlanRepairRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.PlanRepairRequest.namespace"),
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.PlanRepairRequest.workflow_id"),
             run: try FieldReader.text(raw.pointee.run, "raftoral.PlanRepairRequest.run"),
-            allowsRepeats: raw.pointee.allows_repeats != 0)
+            allowsRepeats: raw.pointee.allows_repeats != 0,
+            eventID: raw.pointee.event_id)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.eventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.eventID)) }
         if self.allowsRepeats { writer.varint(4, self.allowsRepeats ? 1 : 0) }
         if !self.run.isEmpty { writer.text(3, self.run) }
         if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
@@ -1156,6 +1171,90 @@ extension StartBatchRepairResponse: ProtobufMessage {
     }
 }
 
+public struct StartBatchPauseRequest: WireMessage {
+    public var namespace: String
+    /// A filter for workflows.
+    public var query: String
+    /// Empty: all their activities.
+    public var activityType: String
+    public var jobID: String
+    public var reason: String
+    public var identity: String
+    /// 0: the default of batch jobs.
+    public var runsPerSecond: Double
+
+    public init(namespace: String = "", query: String = "", activityType: String = "", jobID: String = "", reason: String = "", identity: String = "", runsPerSecond: Double = 0) {
+        self.namespace = namespace
+        self.query = query
+        self.activityType = activityType
+        self.jobID = jobID
+        self.reason = reason
+        self.identity = identity
+        self.runsPerSecond = runsPerSecond
+    }
+}
+
+extension StartBatchPauseRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__StartBatchPauseRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__start_batch_pause_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StartBatchPauseRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__start_batch_pause_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.StartBatchPauseRequest.namespace"),
+            query: try FieldReader.text(raw.pointee.query, "raftoral.StartBatchPauseRequest.query"),
+            activityType: try FieldReader.text(raw.pointee.activity_type, "raftoral.StartBatchPauseRequest.activity_type"),
+            jobID: try FieldReader.text(raw.pointee.job_id, "raftoral.StartBatchPauseRequest.job_id"),
+            reason: try FieldReader.text(raw.pointee.reason, "raftoral.StartBatchPauseRequest.reason"),
+            identity: try FieldReader.text(raw.pointee.identity, "raftoral.StartBatchPauseRequest.identity"),
+            runsPerSecond: raw.pointee.runs_per_second)
+    }
+
+    public func write(to writer: inout FieldWriter) {
+        if self.runsPerSecond != 0 { writer.fixed64(7, self.runsPerSecond.bitPattern) }
+        if !self.identity.isEmpty { writer.text(6, self.identity) }
+        if !self.reason.isEmpty { writer.text(5, self.reason) }
+        if !self.jobID.isEmpty { writer.text(4, self.jobID) }
+        if !self.activityType.isEmpty { writer.text(3, self.activityType) }
+        if !self.query.isEmpty { writer.text(2, self.query) }
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
+    }
+}
+
+public struct StartBatchPauseResponse: WireMessage {
+    public init() {
+    }
+}
+
+extension StartBatchPauseResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__StartBatchPauseResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__start_batch_pause_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.StartBatchPauseResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__start_batch_pause_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
 /// A quota of 0 is none.
 public struct NamespaceUsage: WireMessage {
     /// Workflows, standalone activities and standalone operations.
@@ -1231,9 +1330,9 @@ public struct WorkflowProblem: WireMessage {
     public var attempt: Int32
     /// Of the worker whose task has failed first.
     public var buildID: String
-    /// Its runs are Nexus operations without a workflow, and `query` is for their list.
+    /// Its runs are standalone Nexus operations, and `query` is for their list.
     public var isOfOperations: Bool
-    /// Its runs are activities without a workflow, and `query` is for their list.
+    /// Its runs are standalone activities, and `query` is for their list.
     public var isOfActivities: Bool
     /// Not empty: the problem is this schedule.
     public var scheduleID: String
@@ -2470,6 +2569,7 @@ public enum RepairServicePath {
     public static let repairRun = "/raftoral.RepairService/RepairRun"
     public static let planBatchRepair = "/raftoral.RepairService/PlanBatchRepair"
     public static let startBatchRepair = "/raftoral.RepairService/StartBatchRepair"
+    public static let startBatchPause = "/raftoral.RepairService/StartBatchPause"
 }
 
 extension PlanRepairRequest: MethodRequest {
@@ -2493,5 +2593,11 @@ extension PlanBatchRepairRequest: MethodRequest {
 extension StartBatchRepairRequest: MethodRequest {
     package typealias Answer = StartBatchRepairResponse
     package static var methodPath: String { RepairServicePath.startBatchRepair }
+    package var requestedNamespace: String { namespace }
+}
+
+extension StartBatchPauseRequest: MethodRequest {
+    package typealias Answer = StartBatchPauseResponse
+    package static var methodPath: String { RepairServicePath.startBatchPause }
     package var requestedNamespace: String { namespace }
 }

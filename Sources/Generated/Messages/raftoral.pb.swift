@@ -4455,8 +4455,10 @@ public struct ClusterStatusResponse: WireMessage {
     public var groups: [GroupStatus]
     /// What every member knows.
     public var protocolLevel: UInt32
+    /// The node belongs to `raftoral dev`.
+    public var isDevelopment: Bool
 
-    public init(nodeID: NodeID = 0, clusterID: String = "", address: String = "", version: String = "", members: [ClusterMember] = [], groups: [GroupStatus] = [], protocolLevel: UInt32 = 0) {
+    public init(nodeID: NodeID = 0, clusterID: String = "", address: String = "", version: String = "", members: [ClusterMember] = [], groups: [GroupStatus] = [], protocolLevel: UInt32 = 0, isDevelopment: Bool = false) {
         self.nodeID = nodeID
         self.clusterID = clusterID
         self.address = address
@@ -4464,6 +4466,7 @@ public struct ClusterStatusResponse: WireMessage {
         self.members = members
         self.groups = groups
         self.protocolLevel = protocolLevel
+        self.isDevelopment = isDevelopment
     }
 }
 
@@ -4488,10 +4491,12 @@ extension ClusterStatusResponse: ProtobufMessage {
             version: try FieldReader.text(raw.pointee.version, "raftoral.ClusterStatusResponse.version"),
             members: try FieldReader.list(raw.pointee.n_members, raw.pointee.members) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ClusterStatusResponse.members") },
             groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ClusterStatusResponse.groups") },
-            protocolLevel: raw.pointee.protocol_level)
+            protocolLevel: raw.pointee.protocol_level,
+            isDevelopment: raw.pointee.is_development != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.isDevelopment { writer.varint(8, self.isDevelopment ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         for element in self.members.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }

@@ -198,6 +198,25 @@ public enum FailureField {
     @inlinable public static var canceledFailureInfo: UInt64 { 7 }
     @inlinable public static var resetWorkflowFailureInfo: UInt64 { 10 }
     @inlinable public static var nexusHandlerFailureInfo: UInt64 { 14 }
+    @inlinable public static var activityFailureInfo: UInt64 { 11 }
+    @inlinable public static var childWorkflowExecutionFailureInfo: UInt64 { 12 }
+}
+
+/// Numbers of the fields of `temporal.api.failure.v1.ActivityFailureInfo`.
+public enum ActivityFailureField {
+    @inlinable public static var scheduledEventID: UInt64 { 1 }
+    @inlinable public static var activityType: UInt64 { 4 }
+}
+
+/// Numbers of the fields of `temporal.api.failure.v1.ChildWorkflowExecutionFailureInfo`.
+public enum ChildFailureField {
+    @inlinable public static var initiatedEventID: UInt64 { 4 }
+    @inlinable public static var workflowType: UInt64 { 3 }
+}
+
+/// Numbers of the fields of `temporal.api.common.v1.ActivityType`.
+public enum TypeNameField {
+    @inlinable public static var name: UInt64 { 1 }
 }
 
 /// Numbers of the fields of `temporal.api.failure.v1.ApplicationFailureInfo`.

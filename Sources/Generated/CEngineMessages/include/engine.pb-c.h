@@ -56,6 +56,7 @@ typedef struct Raftoral__Engine__ChangeDeployment Raftoral__Engine__ChangeDeploy
 typedef struct Raftoral__Engine__JoinVersion Raftoral__Engine__JoinVersion;
 typedef struct Raftoral__Engine__ChangeRunOptions Raftoral__Engine__ChangeRunOptions;
 typedef struct Raftoral__Engine__BatchJob Raftoral__Engine__BatchJob;
+typedef struct Raftoral__Engine__BatchVariant Raftoral__Engine__BatchVariant;
 typedef struct Raftoral__Engine__BatchSelection Raftoral__Engine__BatchSelection;
 typedef struct Raftoral__Engine__StartBatch Raftoral__Engine__StartBatch;
 typedef struct Raftoral__Engine__BatchStep Raftoral__Engine__BatchStep;
@@ -73,6 +74,7 @@ typedef struct Raftoral__Engine__ListPosition Raftoral__Engine__ListPosition;
 typedef struct Raftoral__Engine__UpdateExecution Raftoral__Engine__UpdateExecution;
 typedef struct Raftoral__Engine__ResetExecution Raftoral__Engine__ResetExecution;
 typedef struct Raftoral__Engine__ResetExecution__LastChildRunsEntry Raftoral__Engine__ResetExecution__LastChildRunsEntry;
+typedef struct Raftoral__Engine__Repair Raftoral__Engine__Repair;
 typedef struct Raftoral__Engine__ResetPiece Raftoral__Engine__ResetPiece;
 typedef struct Raftoral__Engine__ForgottenRuns Raftoral__Engine__ForgottenRuns;
 typedef struct Raftoral__Engine__ForgottenRun Raftoral__Engine__ForgottenRun;
@@ -1079,10 +1081,32 @@ struct  Raftoral__Engine__BatchJob
    * who has started it, as events have it
    */
   ProtobufCBinaryData principal;
+  Raftoral__Engine__BatchVariant *variant;
 };
 #define RAFTORAL__ENGINE__BATCH_JOB__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_job__descriptor) \
-    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string, {0,NULL} }
+    , 0, 0, NULL, 0, TEMPORAL__API__ENUMS__V1__BATCH_OPERATION_STATE__BATCH_OPERATION_STATE_UNSPECIFIED, 0, 0, 0, 0, 0, NULL, (char *)protobuf_c_empty_string, NULL, 0, (char *)protobuf_c_empty_string, {0,NULL}, NULL }
+
+
+/*
+ * What a job does that Temporal's request cannot express. From protocol level 8 on.
+ */
+struct  Raftoral__Engine__BatchVariant
+{
+  ProtobufCMessage base;
+  /*
+   * a reset takes each run to just before its fault
+   */
+  protobuf_c_boolean repairs;
+  protobuf_c_boolean allows_repeats;
+  /*
+   * the job pauses the activities whose options its request would change
+   */
+  protobuf_c_boolean pauses;
+};
+#define RAFTORAL__ENGINE__BATCH_VARIANT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__batch_variant__descriptor) \
+    , 0, 0, 0 }
 
 
 /*
@@ -1119,10 +1143,11 @@ struct  Raftoral__Engine__StartBatch
    * from protocol level 8 on
    */
   Raftoral__Engine__BatchSelection *selection;
+  Raftoral__Engine__BatchVariant *variant;
 };
 #define RAFTORAL__ENGINE__START_BATCH__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__start_batch__descriptor) \
-    , NULL, 0, NULL, 0, NULL }
+    , NULL, 0, NULL, 0, NULL, NULL }
 
 
 /*
@@ -1407,10 +1432,36 @@ struct  Raftoral__Engine__ResetExecution
    */
   size_t n_last_child_runs;
   Raftoral__Engine__ResetExecution__LastChildRunsEntry **last_child_runs;
+  /*
+   * from protocol level 8 on
+   */
+  Raftoral__Engine__Repair *repair;
 };
 #define RAFTORAL__ENGINE__RESET_EXECUTION__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__reset_execution__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0,NULL }
+    , (char *)protobuf_c_empty_string, NULL, 0,NULL, 0, (char *)protobuf_c_empty_string, 0,NULL, NULL }
+
+
+/*
+ * Makes a reset keep the results of the activities that were open at its point, which may lie between two workflow tasks.
+ * It is outdated unless its run is the newest of the workflow.
+ */
+struct  Raftoral__Engine__Repair
+{
+  ProtobufCMessage base;
+  /*
+   * of the run, which must not have completed a further workflow task
+   */
+  int64_t previous_started_event_id;
+  /*
+   * that began the steps whose outcomes are dropped
+   */
+  size_t n_retried_event_ids;
+  int64_t *retried_event_ids;
+};
+#define RAFTORAL__ENGINE__REPAIR__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__repair__descriptor) \
+    , 0, 0,NULL }
 
 
 /*
@@ -2937,6 +2988,25 @@ Raftoral__Engine__BatchJob *
 void   raftoral__engine__batch_job__free_unpacked
                      (Raftoral__Engine__BatchJob *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__Engine__BatchVariant methods */
+void   raftoral__engine__batch_variant__init
+                     (Raftoral__Engine__BatchVariant         *message);
+size_t raftoral__engine__batch_variant__get_packed_size
+                     (const Raftoral__Engine__BatchVariant   *message);
+size_t raftoral__engine__batch_variant__pack
+                     (const Raftoral__Engine__BatchVariant   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__batch_variant__pack_to_buffer
+                     (const Raftoral__Engine__BatchVariant   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__BatchVariant *
+       raftoral__engine__batch_variant__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__batch_variant__free_unpacked
+                     (Raftoral__Engine__BatchVariant *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__Engine__BatchSelection methods */
 void   raftoral__engine__batch_selection__init
                      (Raftoral__Engine__BatchSelection         *message);
@@ -3211,6 +3281,25 @@ Raftoral__Engine__ResetExecution *
                       const uint8_t       *data);
 void   raftoral__engine__reset_execution__free_unpacked
                      (Raftoral__Engine__ResetExecution *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__Repair methods */
+void   raftoral__engine__repair__init
+                     (Raftoral__Engine__Repair         *message);
+size_t raftoral__engine__repair__get_packed_size
+                     (const Raftoral__Engine__Repair   *message);
+size_t raftoral__engine__repair__pack
+                     (const Raftoral__Engine__Repair   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__repair__pack_to_buffer
+                     (const Raftoral__Engine__Repair   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__Repair *
+       raftoral__engine__repair__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__repair__free_unpacked
+                     (Raftoral__Engine__Repair *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__ResetPiece methods */
 void   raftoral__engine__reset_piece__init
@@ -4115,6 +4204,9 @@ typedef void (*Raftoral__Engine__ChangeRunOptions_Closure)
 typedef void (*Raftoral__Engine__BatchJob_Closure)
                  (const Raftoral__Engine__BatchJob *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__BatchVariant_Closure)
+                 (const Raftoral__Engine__BatchVariant *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__BatchSelection_Closure)
                  (const Raftoral__Engine__BatchSelection *message,
                   void *closure_data);
@@ -4165,6 +4257,9 @@ typedef void (*Raftoral__Engine__ResetExecution__LastChildRunsEntry_Closure)
                   void *closure_data);
 typedef void (*Raftoral__Engine__ResetExecution_Closure)
                  (const Raftoral__Engine__ResetExecution *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__Repair_Closure)
+                 (const Raftoral__Engine__Repair *message,
                   void *closure_data);
 typedef void (*Raftoral__Engine__ResetPiece_Closure)
                  (const Raftoral__Engine__ResetPiece *message,
@@ -4334,6 +4429,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__change_deployment__des
 extern const ProtobufCMessageDescriptor raftoral__engine__join_version__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__change_run_options__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_job__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__batch_variant__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_selection__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__start_batch__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__batch_step__descriptor;
@@ -4351,6 +4447,7 @@ extern const ProtobufCMessageDescriptor raftoral__engine__list_position__descrip
 extern const ProtobufCMessageDescriptor raftoral__engine__update_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_execution__last_child_runs_entry__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__reset_piece__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_runs__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__forgotten_run__descriptor;

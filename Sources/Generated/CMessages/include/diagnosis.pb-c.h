@@ -34,6 +34,8 @@ typedef struct Raftoral__PlanBatchRepairRequest Raftoral__PlanBatchRepairRequest
 typedef struct Raftoral__PlanBatchRepairResponse Raftoral__PlanBatchRepairResponse;
 typedef struct Raftoral__StartBatchRepairRequest Raftoral__StartBatchRepairRequest;
 typedef struct Raftoral__StartBatchRepairResponse Raftoral__StartBatchRepairResponse;
+typedef struct Raftoral__StartBatchPauseRequest Raftoral__StartBatchPauseRequest;
+typedef struct Raftoral__StartBatchPauseResponse Raftoral__StartBatchPauseResponse;
 typedef struct Raftoral__NamespaceUsage Raftoral__NamespaceUsage;
 typedef struct Raftoral__Problem Raftoral__Problem;
 typedef struct Raftoral__WaitCount Raftoral__WaitCount;
@@ -253,7 +255,7 @@ struct  Raftoral__GetOverviewResponse
   size_t n_namespaces;
   char **namespaces;
   /*
-   * of activities without a workflow, which the other counts leave out
+   * of standalone activities, which the other counts leave out
    */
   uint64_t running_activity_count;
   uint64_t stuck_activity_count;
@@ -262,7 +264,7 @@ struct  Raftoral__GetOverviewResponse
    */
   uint64_t failing_callback_count;
   /*
-   * likewise, of Nexus operations without a workflow
+   * likewise, of standalone Nexus operations
    */
   uint64_t running_operation_count;
   uint64_t stuck_operation_count;
@@ -342,10 +344,14 @@ struct  Raftoral__NamespaceSummary
    * not 0: the namespace needs attention
    */
   uint32_t problem_count;
+  /*
+   * of the caller: reader, operator or admin
+   */
+  char *role;
 };
 #define RAFTORAL__NAMESPACE_SUMMARY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__namespace_summary__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -367,10 +373,14 @@ struct  Raftoral__FailureGroup
    * its summary is the title of the group
    */
   Raftoral__RunFailure *newest;
+  /*
+   * the group is too large for an exact count
+   */
+  protobuf_c_boolean is_estimate;
 };
 #define RAFTORAL__FAILURE_GROUP__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__failure_group__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, 0 }
 
 
 struct  Raftoral__RunFailure
@@ -494,10 +504,14 @@ struct  Raftoral__PlanRepairRequest
    * steps before the fault may run again where no point avoids that
    */
   protobuf_c_boolean allows_repeats;
+  /*
+   * not 0: describes ResetWorkflowExecution to this event instead
+   */
+  int64_t event_id;
 };
 #define RAFTORAL__PLAN_REPAIR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__plan_repair_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raftoral__RepairPlan
@@ -669,6 +683,40 @@ struct  Raftoral__StartBatchRepairResponse
      }
 
 
+struct  Raftoral__StartBatchPauseRequest
+{
+  ProtobufCMessage base;
+  char *namespace_;
+  /*
+   * a filter for workflows
+   */
+  char *query;
+  /*
+   * empty: all their activities
+   */
+  char *activity_type;
+  char *job_id;
+  char *reason;
+  char *identity;
+  /*
+   * 0: the default of batch jobs
+   */
+  double runs_per_second;
+};
+#define RAFTORAL__START_BATCH_PAUSE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_pause_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Raftoral__StartBatchPauseResponse
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__START_BATCH_PAUSE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__start_batch_pause_response__descriptor) \
+     }
+
+
 /*
  * A quota of 0 is none.
  */
@@ -739,11 +787,11 @@ struct  Raftoral__Problem
    */
   char *build_id;
   /*
-   * its runs are Nexus operations without a workflow, and `query` is for their list
+   * its runs are standalone Nexus operations, and `query` is for their list
    */
   protobuf_c_boolean is_of_operations;
   /*
-   * its runs are activities without a workflow, and `query` is for their list
+   * its runs are standalone activities, and `query` is for their list
    */
   protobuf_c_boolean is_of_activities;
   /*
@@ -1585,6 +1633,44 @@ Raftoral__StartBatchRepairResponse *
 void   raftoral__start_batch_repair_response__free_unpacked
                      (Raftoral__StartBatchRepairResponse *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__StartBatchPauseRequest methods */
+void   raftoral__start_batch_pause_request__init
+                     (Raftoral__StartBatchPauseRequest         *message);
+size_t raftoral__start_batch_pause_request__get_packed_size
+                     (const Raftoral__StartBatchPauseRequest   *message);
+size_t raftoral__start_batch_pause_request__pack
+                     (const Raftoral__StartBatchPauseRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__start_batch_pause_request__pack_to_buffer
+                     (const Raftoral__StartBatchPauseRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StartBatchPauseRequest *
+       raftoral__start_batch_pause_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__start_batch_pause_request__free_unpacked
+                     (Raftoral__StartBatchPauseRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__StartBatchPauseResponse methods */
+void   raftoral__start_batch_pause_response__init
+                     (Raftoral__StartBatchPauseResponse         *message);
+size_t raftoral__start_batch_pause_response__get_packed_size
+                     (const Raftoral__StartBatchPauseResponse   *message);
+size_t raftoral__start_batch_pause_response__pack
+                     (const Raftoral__StartBatchPauseResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__start_batch_pause_response__pack_to_buffer
+                     (const Raftoral__StartBatchPauseResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__StartBatchPauseResponse *
+       raftoral__start_batch_pause_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__start_batch_pause_response__free_unpacked
+                     (Raftoral__StartBatchPauseResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__NamespaceUsage methods */
 void   raftoral__namespace_usage__init
                      (Raftoral__NamespaceUsage         *message);
@@ -2100,6 +2186,12 @@ typedef void (*Raftoral__StartBatchRepairRequest_Closure)
 typedef void (*Raftoral__StartBatchRepairResponse_Closure)
                  (const Raftoral__StartBatchRepairResponse *message,
                   void *closure_data);
+typedef void (*Raftoral__StartBatchPauseRequest_Closure)
+                 (const Raftoral__StartBatchPauseRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__StartBatchPauseResponse_Closure)
+                 (const Raftoral__StartBatchPauseResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__NamespaceUsage_Closure)
                  (const Raftoral__NamespaceUsage *message,
                   void *closure_data);
@@ -2279,6 +2371,10 @@ struct Raftoral__RepairService_Service
                              const Raftoral__StartBatchRepairRequest *input,
                              Raftoral__StartBatchRepairResponse_Closure closure,
                              void *closure_data);
+  void (*start_batch_pause)(Raftoral__RepairService_Service *service,
+                            const Raftoral__StartBatchPauseRequest *input,
+                            Raftoral__StartBatchPauseResponse_Closure closure,
+                            void *closure_data);
 };
 typedef void (*Raftoral__RepairService_ServiceDestroy)(Raftoral__RepairService_Service *);
 void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
@@ -2290,7 +2386,8 @@ void raftoral__repair_service__init (Raftoral__RepairService_Service *service,
       function_prefix__ ## plan_repair,\
       function_prefix__ ## repair_run,\
       function_prefix__ ## plan_batch_repair,\
-      function_prefix__ ## start_batch_repair  }
+      function_prefix__ ## start_batch_repair,\
+      function_prefix__ ## start_batch_pause  }
 void raftoral__repair_service__plan_repair(ProtobufCService *service,
                                            const Raftoral__PlanRepairRequest *input,
                                            Raftoral__RepairPlan_Closure closure,
@@ -2307,6 +2404,10 @@ void raftoral__repair_service__start_batch_repair(ProtobufCService *service,
                                                   const Raftoral__StartBatchRepairRequest *input,
                                                   Raftoral__StartBatchRepairResponse_Closure closure,
                                                   void *closure_data);
+void raftoral__repair_service__start_batch_pause(ProtobufCService *service,
+                                                 const Raftoral__StartBatchPauseRequest *input,
+                                                 Raftoral__StartBatchPauseResponse_Closure closure,
+                                                 void *closure_data);
 
 /* --- descriptors --- */
 
@@ -2331,6 +2432,8 @@ extern const ProtobufCMessageDescriptor raftoral__plan_batch_repair_request__des
 extern const ProtobufCMessageDescriptor raftoral__plan_batch_repair_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__start_batch_repair_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__start_batch_repair_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__start_batch_pause_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__start_batch_pause_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__namespace_usage__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__problem__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__wait_count__descriptor;

@@ -2446,10 +2446,14 @@ struct  Raftoral__ClusterStatusResponse
    * what every member knows
    */
   uint32_t protocol_level;
+  /*
+   * the node belongs to `raftoral dev`
+   */
+  protobuf_c_boolean is_development;
 };
 #define RAFTORAL__CLUSTER_STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__cluster_status_response__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*

@@ -143,7 +143,7 @@ final class ServerProcess {
         guard let banner = settings.banner else {
             let usesTLS = settings.security.tlsCertificate != nil
             if let url = settings.configuration.pageURL(at: node.address, usesTLS: usesTLS) {
-                Logger(label: "raftoral").info("the page and the HTTP API are served", metadata: ["url": "\(url)"])
+                Logger(label: "raftoral").info("the web UI and the HTTP API are served", metadata: ["url": "\(url)"])
             }
             let address = node.clientAddress.map {
                 ["0.0.0.0", "::"].contains($0.host) ? HostPort(host: node.address.host, port: $0.port) : $0

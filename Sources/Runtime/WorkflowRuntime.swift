@@ -183,7 +183,7 @@ public final class WorkflowRuntime {
         if unregistered.contains(id), let run = runs.run(id) {
             return "workflow \"\(run.type)\" version \(run.version) is not registered on node \(node)"
         }
-        if parked.contains(id) { return "waits for a timer, a signal or others, without a place to execute" }
+        if parked.contains(id) { return "waits for a timer, a signal or others, without an execution slot" }
         return queued.contains(id) ? "waits for one of \(limits.executingRunCountMax) places to execute" : nil
     }
 

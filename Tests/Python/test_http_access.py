@@ -166,4 +166,4 @@ def test_tls_with_tokens_and_certificates(processes, tmp_path, flag, version):
     assert put("--oauth2-bearer", "secret-of-deploy") == f"200 {version}"
     assert put("--cert", certs / "client.pem", "--key", certs / "client.key") == f"200 {version}"
     logged(node, "change", caller="ada")
-    logged(node, "the page and the HTTP API are served", url=f"https://{node.address}/")
+    logged(node, "the web UI and the HTTP API are served", url=f"https://{node.address}/")

@@ -234,7 +234,7 @@ final class StepExecutorTests: XCTestCase {
         XCTAssertEqual(sum, 55)
         // These do not wait for others, and keep their places.
         for _ in 0..<3 { _ = try await node.start("hold", input: 0, returning: Int?.self) }
-        _ = try await lines.first { $0.contains("runs wait for a place to execute") }
+        _ = try await lines.first { $0.contains("runs wait for an execution slot") }
         gate.open()
         await client.close()
         await node.shutdown()

@@ -43,7 +43,7 @@ final class ManyCallsTests: XCTestCase {
         XCTAssertEqual(counts, [100, 50, 25, 13, 10, 10])
         let refusal = peers[0].fields(stream: 299)
         XCTAssertEqual(refusal["grpc-status"], "8")
-        XCTAssertEqual(refusal["grpc-message"]?.contains("wire.openCallByteCountMax"), true)
+        XCTAssertEqual(refusal["grpc-message"]?.contains("bytes for calls: "), true)
         XCTAssertEqual(try rig.unary()?.get(), [1, 2, 3])
         for peer in peers { peer.connection.close() }
         rig.world.run()

@@ -18,7 +18,7 @@ final class ActivityScenario: Scenario {
 
     private static let count = 4
     private static let delayMilliseconds: Int64 = 1_000
-    private static let rule = "an activity without a workflow ends once, with the result of one attempt"
+    private static let rule = "a standalone activity ends once, with the result of one attempt"
 
     init(_ client: ScenarioClient) { (self.client, polls) = (client, client.connect()) }
 

@@ -7,7 +7,7 @@ import RaftoralTemporalMessages
 /// A client starts a Nexus operation without a workflow. Its handler starts an activity, whose callback brings the result.
 final class OperationScenario: Scenario {
     private typealias Path = ScenarioClient.Path
-    private static let rule = "an operation without a workflow ends with the result of its one activity"
+    private static let rule = "a standalone operation ends with the result of its one activity"
 
     let client: ScenarioClient
     private var activityRunID: String?

@@ -20,7 +20,7 @@ extension HTTP2Connection {
         GRPCStatus(
             .resourceExhausted,
             "the \(streams.count) open calls of this connection use up its part of the server's "
-                + "\(context.limits.openCallByteCountMax) bytes for calls (wire.openCallByteCountMax): "
+                + "\(context.limits.openCallByteCountMax) bytes for calls: "
                 + "try again when some have ended")
     }
 }

@@ -87,7 +87,7 @@ struct HTTPRefusal: Error, Equatable {
         status: 408, code: .deadlineExceeded, message: "the request did not arrive in time: send it again")
     static let noRoom = Self(
         status: 429, code: .resourceExhausted,
-        message: "open calls use up the memory for calls (wire.openCallByteCountMax): try again when some have ended")
+        message: "open calls use up the memory for calls: try again when some have ended")
     static let noRoomForAnswer = Self(
         status: 429, code: .resourceExhausted,
         message: "the call was carried out, but unread answers leave no memory for its answer")

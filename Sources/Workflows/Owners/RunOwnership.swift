@@ -76,7 +76,7 @@ final class RunOwnership {
         }
         runtime.onFull = {
             node.log(
-                .warning, "runs wait for a place to execute",
+                .warning, "runs wait for an execution slot",
                 ["executing": "\(node.limits.workflow.executingRunCountMax)", "limit": "workflow.executingRunCountMax"])
         }
     }

@@ -3,6 +3,7 @@
 - A hand-written file has at most 500 lines; a test at most 800.
 - No file is dead: another file uses something that a Swift file declares, and another file names each script.
 - Comments have none of the words that documents avoid, and code has none of the replaced names.
+- Messages, alerts and the web UI have no retired term.
 - The public declarations that users can reach are those of docs/public-api.txt.
 
 With --write, that list is written.
@@ -15,7 +16,7 @@ from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
-from check_docs import BANNED, files, line_of, prose
+from check_docs import BANNED, files, line_of, prose, retired_terms
 
 LINE_COUNT_MAX = {"Sources": 500, "CSystemShims": 500, "Tests": 800}
 REPLACED_NAMES = re.compile(r"\b(?:heir|giveBack|letGo|Prelude|PlantedBugs|[A-Z]\w+(?:Desk|Utils|Helpers))\b")
@@ -24,6 +25,9 @@ REPLACED_NAMES = re.compile(r"\b(?:heir|giveBack|letGo|Prelude|PlantedBugs|[A-Z]
 PUBLIC_MODULES = {"Raftoral", "Testing", "Tracing", "Lifecycle"}
 PUBLIC_LIST = "docs/public-api.txt"
 COMMENT = re.compile(r"(?:^|[ \t])(?://|# ).*", re.MULTILINE)
+SLASH_COMMENT = re.compile(r"(?:^|[ \t])//[^\n]*|^ */\*.*?\*/", re.MULTILINE | re.DOTALL)
+# Users see the texts in these files.
+USER_TEXTS = ("Sources/", "Examples/", "deploy/", "docs/monitoring/", "proto/temporal/requests.toml", "scripts/cluster.sh")
 MODIFIERS = r"(?:(?:@\w+(?:\([^)\n]*\))?|[a-z]+(?:\(\w+\))?) )*?"
 SCOPE = re.compile(rf"{MODIFIERS}(class|struct|enum|actor|protocol|extension) ([A-Z][\w.]*)")
 MEMBER = re.compile(rf"{MODIFIERS}(func|var|let|init|subscript|typealias|associatedtype|case)\b ?(\w*)")
@@ -72,6 +76,7 @@ class Sources:
         yield from self.long_files()
         yield from self.dead_files()
         yield from self.banned_words()
+        yield from self.retired_terms()
         yield from self.changed_api()
 
     def long_files(self) -> Iterator[str]:
@@ -100,6 +105,11 @@ class Sources:
             for outer, name, _, is_public in found
             if not outer or outer[0] not in own
         )
+
+    def retired_terms(self) -> Iterator[str]:
+        for path, text in self.written.items():
+            if str(path).startswith(USER_TEXTS):
+                yield from retired_terms(path, SLASH_COMMENT.sub(lambda comment: "\n" * comment[0].count("\n"), text))
 
     def banned_words(self) -> Iterator[str]:
         for path, text in self.written.items():

@@ -10,18 +10,18 @@ from reference_data import REPOSITORY
 # Not written out, because check_docs.py looks for names of pages in this file, too.
 PAGES = "docs"
 SOUND = {
-    "README.md": f"# Program\n[manual]({PAGES}/manual.md), [part]({PAGES}/manual.md#a-part-of-it-and-more), [why]({PAGES}/decisions/)\n",
+    "README.md": f"# Program\n[manual]({PAGES}/manual.md), [part]({PAGES}/manual.md#a-part-of-it-and-more), [why]({PAGES}/internals/)\n",
     f"{PAGES}/manual.md": (
         "# Manual\n\n## A part of `it`, and more\n"
         "<!-- Examples/Whole.swift -->\n```swift\nimport Raftoral\nrun()\n```\n\n"
         "<!-- part of Examples/Whole.swift -->\n```swift\nrun()\n```\n`whom` is code.\n"
-        "A file has 64 MiB (`fileByteCount`), a pause 2 seconds (`pauseMilliseconds`). See `fileCountMax`.\n"
+        "A file has 64 MiB<!-- fileByteCount -->. There are 8<!-- fileCountMax --> in the page cache.\n"
     ),
     "Sources/Base/Limits.swift": (
         "public struct LogLimits {\n    public var fileByteCount: UInt64 = 64 << 20\n    public var pauseMilliseconds = 2_000\n"
         "    public var fileCountMax = 8\n}\n"
     ),
-    f"{PAGES}/decisions/README.md": "# Decisions\n",
+    f"{PAGES}/internals/README.md": "# Decisions\nA pause has 2 seconds (`pauseMilliseconds`). See `fileCountMax`.\n",
     "Examples/Whole.swift": "import Raftoral\nrun()\n",
     "Sources/Message.swift": f"\"see {PAGES}/manual.md, 'Manual'\" // and {PAGES}/manual.md#manual\n",
 }
@@ -43,15 +43,19 @@ PLANTED = {
     "a comment that names a missing anchor": ("Sources/Message.swift", "#manual", "#guide", "no heading has the anchor"),
     "a page without links to it": (
         "README.md",
-        f", [why]({PAGES}/decisions/)",
+        f", [why]({PAGES}/internals/)",
         "",
-        f"{PAGES}/decisions/README.md: no links lead here",
+        f"{PAGES}/internals/README.md: no links lead here",
     ),
     "a program that differs": ("Examples/Whole.swift", "import Raftoral\n", "", "differs from Examples/Whole.swift"),
     "a part that differs": (f"{PAGES}/manual.md", "\nrun()\n```\n`", "\nwalk()\n```\n`", "Examples/Whole.swift has no such part"),
     "a limit that has changed": ("Sources/Base/Limits.swift", "64 << 20", "32 << 20", "64 MiB is not fileByteCount"),
     "a limit that is gone": ("Sources/Base/Limits.swift", "pauseM", "restM", "there is no limit pauseMilliseconds"),
     "a limit without a figure that is gone": ("Sources/Base/Limits.swift", "fileCountM", "partCountM", "no limit fileCountMax"),
+    "a count that has changed": ("Sources/Base/Limits.swift", "= 8", "= 9", "is not fileCountMax, which is 9"),
+    "a hidden name without a figure": (f"{PAGES}/manual.md", "8<", "some<", "no number stands before fileCountMax"),
+    "a constant that users see": (f"{PAGES}/manual.md", "<!-- fileByteCount -->", " (`fileByteCount`)", "is an internal name"),
+    "a retired term on two lines": (f"{PAGES}/manual.md", "the page cache", "the\npage", "manual.md:15: 'the page' is a retired"),
     "a private word": (f"{PAGES}/manual.md", "`whom`", "whom", f"{PAGES}/manual.md:14: 'whom'"),
 }
 

@@ -47,8 +47,10 @@ def test_the_type_of_a_public_property_is_public_api(tmp_path):
         ("Sources/Base/Watch.swift", "", "struct Watch {\n    func tick() {}\n}\n", "Watch.swift: no other file uses"),
         ("Sources/Base/Empty.swift", "", "// Nothing.\n", "Empty.swift: no other file uses"),
         ("Makefile", "run.sh", "", "run.sh: no other file names"),
+        (CLOCK, "tick() {}", 'tick() { print("Mend it.") }', "Clock.swift:6: 'Mend' is a retired term: write 'fix'"),
+        ("Sources/Page/files/run.js", "", '/** A\n tab. */\ntab("Time line");', "run.js:3: 'Time line'"),
     ],
-    ids=["long", "word", "name", "new API", "changed API", "unused type", "empty file", "unused script"],
+    ids=["long", "word", "name", "new API", "changed API", "unused type", "empty file", "unused script", "message", "web UI"],
 )
 def test_a_mistake_is_named(tmp_path, name, old, new, message):
     code, printed = check(tmp_path, SOUND | {name: SOUND.get(name, "").replace(old, new)})

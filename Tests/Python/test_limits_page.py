@@ -9,6 +9,8 @@ from reference_data import REPOSITORY
 
 PAGE = "docs/reference/limits.md"
 FILES = {
+    "scripts/constants.md.in": "{longPoll}\n",
+    "docs/internals/constants.md": "20 s\n",
     "scripts/limits.md.in": "A run has {eventCountMax} events, a file {log.fileByteCount}.\n{SETTABLE}\n{CONSTANTS}\n{REQUESTS}\n",
     "proto/temporal/requests.toml": (
         '[byte_count_max]\ntext = 1_000\n[byte_count_max.fields]\n"*.header" = 2_097_152\n"*.query" = "none"\n'
@@ -110,9 +112,10 @@ def test_moving_a_file_does_not_change_the_page(root: pathlib.Path) -> None:
         ("Sources/Engine/Run.swift", "headerByteCount", "headerByteCountMax"),
         ("proto/temporal/requests.toml", "= 10", "= 11"),
         (PAGE, "20 s", "21 s"),
+        ("docs/internals/constants.md", "20 s", "21 s"),
     ],
 )
-def test_a_difference_fails_and_names_the_command_that_mends_it(root: pathlib.Path, name: str, before: str, after: str) -> None:
+def test_a_difference_fails_and_names_the_command_that_fixes_it(root: pathlib.Path, name: str, before: str, after: str) -> None:
     edit(root / name, before, after)
     code, errors = generate(root)
     assert code == 1 and "run scripts/check-docs.sh --write" in errors

@@ -45,8 +45,9 @@ const placeOf = (file, position) =>
 /** @param {ts.Node} node */
 function visit(node) {
   const expected = ts.isExpressionNode(node) && checker.getContextualType(node);
-  // TypeScript gives `step` in `step?.input` the context of the whole expression.
-  if (expected && !(ts.isAccessExpression(node.parent) && node.parent.expression === node)) {
+  // TypeScript expects `b` in `a || b` to have the type of `a`. The whole expression is checked instead.
+  const isOperand = node.parent?.operatorToken && node.parent.operatorToken.kind !== ts.SyntaxKind.EqualsToken;
+  if (expected && !isOperand) {
     const place = placeOf(node.getSourceFile(), node.getStart());
     for (const text of unknownFields(checker.getTypeAtLocation(node), expected, node)) mistakes.push({ place, text });
   }

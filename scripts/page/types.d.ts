@@ -11,6 +11,8 @@ type Values = Record<string, string>;
 /** 64-bit integers are strings. */
 type Int = string | number | undefined;
 type Strings<Name extends string> = { [name in Name]?: string };
+/** An entry of the browser's history. `link` is the address of the last row that had the focus. */
+type Place = { scroll: number; link?: string; kept: Map<string, unknown> };
 /** What the browser stores. A fixed token has no times. */
 type Session = Strings<"id" | "token" | "refreshToken" | "name"> & { expiry?: number; renewal?: number; isSignedOut?: boolean };
 

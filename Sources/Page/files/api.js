@@ -1,10 +1,12 @@
 // Calls of the node that served the web UI.
+import { decodeAll } from "./codec.js";
 import { HOME, session, store, storeGrant, token } from "./session.js";
 
 export const Code = { invalid: 3, deadline: 4, notFound: 5, denied: 7, unavailable: 14, unauthenticated: 16 };
 /** The methods that are not of Temporal's workflow service. */
 export const SERVICES = /** @type {const} */ ({
-  "raftoral.DiagnosisService": ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks"],
+  "raftoral.DiagnosisService": ["GetOverview", "GetWaits", "ListQueues", "ResendCallbacks", "GetFailures", "SearchWorkflows"],
+  "raftoral.RepairService": ["PlanRepair", "RepairRun", "PlanBatchRepair", "StartBatchRepair"],
   "raftoral.SignInService": ["GetSignIn", "BeginSignIn", "FinishSignIn", "SignOut"],
   "raftoral.WorkflowService": ["ListLimits", "SetLimit", "GetNamespaceUsage", "SetNamespaceLimits"],
   "temporal.api.operatorservice.v1.OperatorService":
@@ -83,8 +85,10 @@ const renewInTurn = () => navigator.locks?.request(HOME, async () => {
  */
 export async function call(method, request, options = {}) {
   if (isDue()) await (renewing ??= renewInTurn().finally(() => (renewing = undefined)));
-  if (/[^ -~]/.test(token())) throw new CallError(Code.unauthenticated, "The token has a character that no token has.");
-  return post(method, request, { ...options, bearer: token() });
+  if (/[^ -~]/.test(token())) throw new CallError(Code.unauthenticated, "The token contains an invalid character. Copy it again.");
+  const answer = await post(method, request, { ...options, bearer: token() });
+  await decodeAll(answer, Reflect.get(request, "namespace"));
+  return answer;
 }
 
 /**

@@ -1,28 +1,38 @@
-// The frame around the views: navigation, the verdict in the tab, and keys.
-import { activities } from "./activities.js";
+// Opens the view of the address, polls the verdict, and handles the keys.
 import { asCallError, call, Code, node, post } from "./api.js";
-import { batches } from "./batches.js";
-import { cluster } from "./cluster.js";
+import { codecNotice } from "./codec-notice.js";
 import { closeDialog, drawDialog, showDialog, toast } from "./dialog.js";
 import { find, h, render } from "./dom.js";
-import { count, int, setClock, words } from "./format.js";
-import { operations } from "./operations.js";
+import { setClock } from "./format.js";
+import { drawTab, header, narrow, TABS } from "./frame.js";
 import { overview } from "./overview.js";
 import { button, copyable, empty, facts, link, notes, verdict, when } from "./parts.js";
-import { queues } from "./queues.js";
-import { run } from "./run.js";
-import { schedules } from "./schedules.js";
+import { enterPlace, forgetPlaces, restorePlace } from "./place.js";
 import { session, token, watchSession } from "./session.js";
 import { openOwnNamespace, returnFromProvider, setToken, signIn, signInProblem, signOut } from "./sign-in.js";
 import { href, isDown, refresh, route, shared, Visit } from "./visit.js";
 import { workflows } from "./workflows.js";
 
-/** @type {Map<string, View>} */
-const VIEWS = new Map(Object.entries({ overview, workflows, run, activities, operations, queues, schedules, batches, cluster }));
-const TABS = {
-  overview: "Overview", workflows: "Workflows", activities: "Activities", queues: "Queues",
-  schedules: "Schedules", batches: "Batch jobs", cluster: "Cluster",
-};
+/**
+ * The views that have been loaded. The list is one from the start, so that no key is lost after "/".
+ * @type {Map<string, View>}
+ */
+const views = new Map(Object.entries({ overview, workflows }));
+/** @type {Map<string, () => Promise<View>>} */
+const LOADERS = new Map(Object.entries({
+  run: async () => (await import("./run.js")).run,
+  activities: async () => (await import("./activities.js")).activities,
+  operations: async () => (await import("./operations.js")).operations,
+  schedules: async () => (await import("./schedules.js")).schedules,
+  batches: async () => (await import("./batches.js")).batches,
+  queues: async () => (await import("./queues.js")).queues,
+  deployments: async () => (await import("./deployments.js")).deployments,
+  endpoints: async () => (await import("./endpoints.js")).endpoints,
+  namespace: async () => (await import("./namespace.js")).namespace,
+  cluster: async () => (await import("./cluster.js")).cluster,
+}));
+/** Browsers remember an import that has failed, so only a reload helps. */
+const NOT_LOADED = "A part of the web UI did not load. The node may be down, or may have been upgraded. Reload to try again.";
 
 /** @type {Visit | undefined} */
 let watch;
@@ -44,7 +54,7 @@ function watchVerdict() {
   own.poll(async () => {
     const wasDown = isDown();
     try {
-      const answer = await own.call("GetOverview", {}, 15);
+      const answer = await own.call("GetOverview", { withSummary: true }, 15);
       // The verdict of a node that is open and reached directly takes one call.
       const mayHaveName = token() || answer.role === "reader" || location.protocol === "https:";
       if (mayHaveName || node.isProxied || node.hasShownAddress) await learnFacts();
@@ -61,6 +71,18 @@ function watchVerdict() {
   });
 }
 
+/** @param {string} name */
+async function openView(name) {
+  const [own, load] = [visit, LOADERS.get(name)];
+  content = () => null;
+  const loaded = views.get(name) ?? (load && await load().catch(() => undefined));
+  if (loaded) views.set(name, loaded);
+  if (own !== visit) return;
+  content = loaded?.(visit) ?? (() => (load ? empty("This view did not load", h("p", NOT_LOADED), button("Reload", () => location.reload()))
+    : empty("There is no such view", link(href("overview"), "Go to the overview"))));
+  draw();
+}
+
 function navigate(isNewCaller = false) {
   const { view, parameters, namespace } = route();
   const given = parameters.get("token");
@@ -69,11 +91,13 @@ function navigate(isNewCaller = false) {
     parameters.delete("token");
     history.replaceState(null, "", href(view, Object.fromEntries(parameters)));
   }
+  if (isNewCaller || given !== null) forgetPlaces();
+  enterPlace();
   if (isNewCaller || given !== null || watch?.namespace !== namespace) watchVerdict();
   visit.controller.abort();
   visit = new Visit();
-  content = VIEWS.get(view)?.(visit) ?? (() => empty("There is no such view", link(href("overview"), "Go to the overview")));
   closeDialog();
+  openView(view);
   draw();
 }
 
@@ -87,30 +111,14 @@ function leave() {
   restart();
 }
 
-function header() {
-  const { view, namespace } = route();
-  const { namespaces, stuckCount, cluster: report, role } = shared.overview ?? {};
+function account() {
+  const role = shared.overview?.role;
   const person = session().name || node.facts?.name;
-  const current = view === "run" ? "workflows" : view;
-  /** @type {Record<string, Child>} */
-  const badges = {
-    overview: int(stuckCount) > 0 && h("span.badge", { title: "stuck workflows" }, count(stuckCount)),
-    cluster: report?.health && report.health !== "HEALTH_WELL" && h("span.badge", { title: report.verdict }, "!"),
-  };
-  /** @param {Event} event */
-  const onchange = ({ target }) => (location.hash = href(current, { ns: /** @type {HTMLSelectElement} */ (target).value }));
-  return h("header", h("div.bar",
-    button("Skip to the content", () => find("main").focus(), { class: "skip" }),
-    h("a.brand", { href: href("overview") }, "Raftoral"),
-    h("nav", Object.entries(TABS).map(([key, title]) =>
-      h("a", { key, href: href(key), "aria-current": key === current && "page" }, title, badges[key]))),
-    h("div.buttons",
-      h("select", { "aria-label": "Namespace", title: "Namespace", value: namespace, onchange },
-        [...new Set([...(namespaces ?? []), namespace])].map((key) => h("option", { key, value: key }, key))),
-      person && h("span.person", { title: role ? `${person}, ${role}` : person }, person),
-      token() ? button("Sign out", leave)
-        : role === "reader" && button("Sign in", () => showDialog(() => signIn(undefined, restart))),
-      button("?", showKeys, { class: "keys", "aria-label": "Keys", title: "Keys" }))));
+  return [
+    person && h("span.person", { title: role ? `${person}, ${role}` : person }, person),
+    token() ? button("Sign out", leave) : role === "reader" && button("Sign in", () => showDialog(() => signIn(undefined, restart))),
+    button("?", showKeys, { class: "keys", "aria-label": "Keyboard shortcuts", title: "Keyboard shortcuts" }),
+  ];
 }
 
 function body() {
@@ -125,7 +133,7 @@ function body() {
   const report = shared.overview?.cluster;
   if (isDown() && view !== "overview" && view !== "cluster") {
     return [verdict(report?.health, "h1", report?.verdict), notes(report),
-      h("p.muted", "This view needs a majority of the nodes, and returns with it. ", link(href("cluster"), "See the nodes"))];
+      h("p.muted", "This view needs a majority of the nodes. It reappears when they are back. ", link(href("cluster"), "See the nodes"))];
   }
   const error = refusal ?? visit.error;
   const shown = content();
@@ -134,34 +142,25 @@ function body() {
     !token() && signInProblem() && h("p.notice.failed", { key: "sign-in", role: "alert" }, signInProblem()),
     error && h("p.notice.failed", h("span", { role: "alert" }, error.message),
       isStale && [" What you see is from ", when(shared.overview?.nowMilliseconds), ". Try the address of another node."]),
+    codecNotice(),
     shown ? h("div.view", { class: isStale && "stale" }, shown) : !error && h("p.loading", "Loading…"),
   ];
-}
-
-function drawTab() {
-  const { health, ...all } = shared.overview ?? {};
-  const stuckCount = int(all.stuckCount) + int(all.stuckActivityCount) + int(all.stuckOperationCount);
-  const alarm = watch?.error ? (shared.overview ? "No answer" : "") : isDown() ? "No majority"
-    : stuckCount ? `${count(stuckCount)} stuck` : health === "HEALTH_WARNING" ? "Needs care" : "";
-  const title = [alarm, visit.title, "Raftoral"].filter(Boolean).join(" · ");
-  if (document.title !== title) document.title = title;
-  const icon = `page/icon-${alarm === "No answer" ? "down" : words(health, "HEALTH") || "well"}.svg`;
-  if (find("[rel=icon]").getAttribute("href") !== icon) find("[rel=icon]").setAttribute("href", icon);
 }
 
 function draw() {
   const { view, namespace } = route();
   const key = `${view} ${namespace} ${visit.parameter("id")} ${visit.parameter("run")}`;
-  render(find("#page"), [header(), h("main", { key, tabindex: -1 }, body())]);
+  render(find("#page"), [header(account()), h("main", { key, tabindex: -1 }, body())]);
   drawDialog();
-  drawTab();
+  drawTab(visit.title, Boolean(watch?.error && shared.overview));
+  restorePlace();
 }
 
-const showKeys = () => showDialog(() => h("div", h("h2", { id: "dialog-title" }, "Keys"),
+const showKeys = () => showDialog(() => h("div", h("h2", { id: "dialog-title" }, "Keyboard shortcuts"),
   facts({
     "/": "Find a workflow",
     "j, k": "Next and previous row; Enter opens it",
-    "g, then o w a q s b c": "Go to the overview, workflows, activities, queues, schedules, batch jobs, cluster",
+    "g, then a letter": "Go to the tab that begins with that letter: g w opens Workflows",
     Escape: "Close a dialog",
   }), h("div.buttons", button("Close", closeDialog))));
 
@@ -192,15 +191,16 @@ addEventListener("keydown", (event) => {
 });
 addEventListener("hashchange", () => {
   navigate();
-  scrollTo(0, 0);
   if (document.activeElement === document.body) find("main").focus({ preventScroll: true });
 });
 document.addEventListener("visibilitychange", () => document.hidden || refresh());
+narrow.addEventListener("change", () => shared.draw());
 render(find("#page"), h("main", h("p.loading", "Signing in…")));
 returnFromProvider().then(() => {
   // Ages advance.
   setInterval(() => document.hidden || draw(), 1000);
   shared.draw = draw;
+  shared.report = (error) => toast(/module/.test(String(error)) ? NOT_LOADED : asCallError(error).message);
   watchSession(restart);
   navigate();
 });

@@ -2,6 +2,7 @@
 import { h } from "./dom.js";
 import { age, capital, clip, count, int, localTime, moment, now, words } from "./format.js";
 import { causes, failureText, listText, pretty } from "./payloads.js";
+import { kept } from "./place.js";
 import { shared } from "./visit.js";
 
 /** @param {string} address @param {...Child} content */
@@ -79,7 +80,7 @@ export const notes = (cluster) => cluster?.notes && h("ul.notes", cluster.notes.
  */
 export function explanation(summary = "", address) {
   const [, cause = summary, message] = /^([^"]*:[^"]*) "(.{50,})"$/s.exec(summary) ?? [];
-  return [h(address ? "a.summary" : "strong", { href: address }, cause), message && h("p.quoted", message)];
+  return [h(address ? "a.summary" : "strong", { href: address }, cause.replace(/:$/, "")), message && h("p.quoted", message)];
 }
 
 /** @param {string} title @param {...Child} content */
@@ -99,7 +100,7 @@ export function button(label, act, props = {}) {
 }
 
 /**
- * A drop-down. main.js closes it after a choice, after a click elsewhere, and on Escape.
+ * A drop-down. frame.js closes it after a choice, after a click elsewhere, and on Escape.
  * @param {Child} label @param {...Child} items
  */
 export function menu(label, ...items) {
@@ -114,13 +115,13 @@ export function menu(label, ...items) {
 
 /**
  * In a narrow window each row becomes a card, whose cells carry their titles.
- * @param {string} kind its class @param {(string | Tag)[]} columns a title, then classes: `Running.number`
+ * @param {string} kind its class @param {(string | string[] | Tag)[]} columns a title, then classes: `Running.number`, or a list
  * @param {{key: string | undefined, cells: Child[]}[]} rows
  */
 export function table(kind, columns, rows) {
-  const heads = columns.map((column) => (typeof column === "string" ? column.split(".") : [""]));
+  const heads = columns.map((column) => (typeof column === "string" ? column.split(".") : Array.isArray(column) ? column : [""]));
   const classes = heads.map((head) => head.slice(1).join(" "));
-  const titles = columns.map((column, at) => h("th", { class: classes[at] }, typeof column === "string" ? heads[at][0] : column));
+  const titles = columns.map((column, at) => h("th", { class: classes[at] }, heads[at][0] || (typeof column !== "string" && column)));
   return h("table", { class: kind, key: kind }, h("thead", h("tr", titles)),
     h("tbody", { steady: true }, rows.map(({ key, cells }) =>
       h("tr", { key }, cells.map((cell, at) => h("td", { class: classes[at], "data-title": heads[at][0] || undefined }, cell))))));
@@ -164,7 +165,7 @@ export class Pages {
   constructor(changed) {
     this.changed = changed;
     /** @type {string[]} */
-    this.tokens = [];
+    this.tokens = kept("page tokens", []);
     this.next = "";
   }
 
@@ -175,9 +176,10 @@ export class Pages {
   buttons() {
     /** @param {string[]} tokens */
     const turn = (tokens) => () => {
-      this.tokens = tokens;
+      this.tokens.splice(0, Infinity, ...tokens);
       this.next = "";
       this.changed();
+      scrollTo(0, 0);
     };
     return (this.token || this.next) && h("div.buttons.pages",
       button("Previous", turn(this.tokens.slice(0, -1)), { disabled: !this.token }), muted(`Page ${this.tokens.length + 1}`),

@@ -64,6 +64,14 @@ export async function openOwnNamespace() {
   if (namespaces?.length && location.hash === hash) location.replace(href(view, { ns: namespaces[0] }));
 }
 
+/**
+ * The node's refusal without the gRPC method, which means nothing to the person.
+ * @param {Error | undefined} refusal
+ */
+const reason = (refusal) => refusal?.message
+  .replace(/^the bearer token is not known.*/, "The cluster does not know this token. Check that you copied all of it.")
+  .replace(/ may not call \/\S+: it/, "").replace(/ for \/raftoral\.\S+$/, "");
+
 /** @param {import("./api.js").CallError | undefined} refusal @param {() => void} restart */
 export function signIn(refusal, restart) {
   const { view, parameters, namespace } = route();
@@ -72,7 +80,7 @@ export function signIn(refusal, restart) {
   const isDenied = Boolean(expiry) && refusal?.code === Code.denied;
   const needsNamespace = isDenied || refusal?.code === Code.notFound;
   const hasEnded = expiry && expiry < Date.now() && refusal?.code === Code.unauthenticated;
-  const alert = problem || (hasEnded ? "Your session has ended. Sign in again." : (token() || needsNamespace) && refusal?.message);
+  const alert = problem || (hasEnded ? "Your session has ended. Sign in again." : (token() || needsNamespace) && reason(refusal));
   /** @param {Event} event */
   function onsubmit(event) {
     event.preventDefault();

@@ -1,0 +1,72 @@
+// The table of runs.
+import { h } from "./dom.js";
+import { bytes, count, duration, localTime, moment } from "./format.js";
+import { runId } from "./list-data.js";
+import { addedColumns } from "./list-options.js";
+import { id, muted, name, runState, stamp, table, when } from "./parts.js";
+import { payloadText, payloadValue } from "./payloads.js";
+import { runHref, shared } from "./visit.js";
+
+/** @typedef {import("./list-data.js").RunList} RunList */
+
+/** The columns that every run can have, by their names in filters. */
+export const BUILT_IN_COLUMNS = new Map(Object.entries(/** @type {Record<string, (run: RunInfo) => Child>} */ ({
+  TaskQueue: (run) => name(run.taskQueue),
+  RunId: (run) => h("span.id", runId(run)),
+  ParentWorkflowId: ({ parentExecution }) => parentExecution && id(parentExecution.workflowId, runHref(parentExecution)),
+  HistoryLength: (run) => run.historyLength && count(run.historyLength),
+  HistorySizeBytes: (run) => run.historySizeBytes && bytes(run.historySizeBytes),
+})));
+
+/** @param {RunInfo} run @param {string} column */
+function addedCell(run, column) {
+  if (BUILT_IN_COLUMNS.has(column)) return BUILT_IN_COLUMNS.get(column)?.(run);
+  const payload = run.searchAttributes?.indexedFields?.[column];
+  const values = [payloadValue(payload)].flat();
+  // Numbers are not parsed, so that they keep all digits.
+  return name(values.every((value) => typeof value === "string") ? values.join(", ") : payloadText(payload).replace(/^\[|\]$/g, ""));
+}
+
+/** @param {Wait | undefined} wait */
+function waitCell(wait) {
+  const child = wait?.stuckChildren?.[0];
+  const text = child ? `${wait?.summary}, which is stuck: ${child.summary}` : wait?.summary;
+  return text && h("span.lines", { class: (wait?.isStuck || child) && "stuck", title: text }, !wait?.isStuck && muted("Waiting for "), text,
+    wait?.untilMilliseconds && !wait.isStuck && muted(" ", when(wait.untilMilliseconds)));
+}
+
+/** @param {RunInfo} run @param {Raftoral.RunFailure | undefined} failure */
+const failureCell = ({ status }, failure) => failure && h("span.lines",
+  { class: failure.resetRunId || status === "WORKFLOW_EXECUTION_STATUS_TERMINATED" ? "muted" : "failed", title: failure.summary },
+  failure.resetRunId && "Was reset. ", failure.summary);
+
+/** @param {RunInfo} run */
+const endCell = ({ startTime, closeTime }) => closeTime && h("span.stamp",
+  h("time", { datetime: closeTime, title: closeTime }, localTime(moment(closeTime))), " ",
+  muted(`took ${duration(moment(closeTime) - moment(startTime))}`));
+
+/** @param {RunList} list @param {string} label @param {string[]} ids */
+function checkbox(list, label, ids) {
+  const checked = ids.every((run) => list.selected.has(run));
+  const onchange = () => {
+    ids.forEach((run) => (checked ? list.selected.delete(run) : list.selected.add(run)));
+    list.isAllSelected = false;
+    shared.draw();
+  };
+  return h("input", { type: "checkbox", "aria-label": label, checked, onchange });
+}
+
+/** @param {RunList} list @param {RunInfo[]} runs */
+export function runTable(list, runs) {
+  const added = addedColumns();
+  const rows = runs.map((run) => {
+    const [key, wait] = [runId(run), list.waits.get(runId(run))];
+    return { key, cells: [checkbox(list, `Select ${run.execution?.workflowId}`, [key]), runState(run.status, wait),
+      id(run.execution?.workflowId, runHref(run.execution)), name(run.type?.name), ...added.map((column) => addedCell(run, column)),
+      run.closeTime ? failureCell(run, list.failures.get(key)) : waitCell(wait), stamp(run.startTime), endCell(run)] };
+  });
+  const reason = /Failed|TimedOut/.test(list.status) ? "Failure" : "Failure or wait reason";
+  return h("div.scrolls", table(`runs v${list.shownVersion}`, [checkbox(list, "Select this page", runs.map(runId)), "Status",
+    "Workflow id.main", "Type", ...added.map((column) => [column, "titled"]), `${reason}.wide`, "Started.titled.time", "Ended.titled.time"],
+  rows));
+}

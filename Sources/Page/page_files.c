@@ -71,8 +71,32 @@ static const uint8_t file_endpoints_js[] = {
 #embed "files/endpoints.js"
 };
 
+static const uint8_t file_filter_help_js[] = {
+#embed "files/filter-help.js"
+};
+
 static const uint8_t file_format_js[] = {
 #embed "files/format.js"
+};
+
+static const uint8_t file_frame_js[] = {
+#embed "files/frame.js"
+};
+
+static const uint8_t file_list_data_js[] = {
+#embed "files/list-data.js"
+};
+
+static const uint8_t file_list_hints_js[] = {
+#embed "files/list-hints.js"
+};
+
+static const uint8_t file_list_options_js[] = {
+#embed "files/list-options.js"
+};
+
+static const uint8_t file_list_table_js[] = {
+#embed "files/list-table.js"
 };
 
 static const uint8_t file_main_js[] = {
@@ -93,6 +117,10 @@ static const uint8_t file_parts_js[] = {
 
 static const uint8_t file_payloads_js[] = {
 #embed "files/payloads.js"
+};
+
+static const uint8_t file_place_js[] = {
+#embed "files/place.js"
 };
 
 static const uint8_t file_queues_js[] = {
@@ -161,12 +189,19 @@ static const raftoral_page_file files[] = {
     {"dialog.js", file_dialog_js, sizeof file_dialog_js},
     {"dom.js", file_dom_js, sizeof file_dom_js},
     {"endpoints.js", file_endpoints_js, sizeof file_endpoints_js},
+    {"filter-help.js", file_filter_help_js, sizeof file_filter_help_js},
     {"format.js", file_format_js, sizeof file_format_js},
+    {"frame.js", file_frame_js, sizeof file_frame_js},
+    {"list-data.js", file_list_data_js, sizeof file_list_data_js},
+    {"list-hints.js", file_list_hints_js, sizeof file_list_hints_js},
+    {"list-options.js", file_list_options_js, sizeof file_list_options_js},
+    {"list-table.js", file_list_table_js, sizeof file_list_table_js},
     {"main.js", file_main_js, sizeof file_main_js},
     {"operations.js", file_operations_js, sizeof file_operations_js},
     {"overview.js", file_overview_js, sizeof file_overview_js},
     {"parts.js", file_parts_js, sizeof file_parts_js},
     {"payloads.js", file_payloads_js, sizeof file_payloads_js},
+    {"place.js", file_place_js, sizeof file_place_js},
     {"queues.js", file_queues_js, sizeof file_queues_js},
     {"run.js", file_run_js, sizeof file_run_js},
     {"schedules.js", file_schedules_js, sizeof file_schedules_js},

@@ -1,44 +1,56 @@
-// The activities without a workflow, and one of them.
-import { identity } from "./actions.js";
+// The standalone activities, and one of them.
+import { identity, REASON } from "./actions.js";
+import { changeActivityOptions, optionFacts } from "./activity-options.js";
 import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { clip, count, words } from "./format.js";
-import { empty, facts, failure, heading, id, muted, name, Pages, payloads, runState, table, when } from "./parts.js";
+import { empty, facts, failure, heading, id, link, muted, name, Pages, payloads, runState, stamp, table, when } from "./parts.js";
 import { href, refresh } from "./visit.js";
 
-/** @type {Record<string, [keyof Calls, string]>} */
-const ACTIONS = {
-  Pause: ["PauseActivityExecution", "No further attempt begins."],
-  Unpause: ["UnpauseActivityExecution", "The next attempt begins now."],
-  Reset: ["ResetActivityExecution", "It begins now with its first attempt."],
-  Cancel: ["RequestCancelActivityExecution", "A running attempt is asked to end."],
-  Terminate: ["TerminateActivityExecution", "It ends at once, and its worker's result is dropped."],
-};
+/** The method, the effect and the confirmation of each action. */
+const ACTIONS = /** @type {const} */ ({
+  Pause: ["PauseActivityExecution", "No new attempt starts until you unpause it.", "The activity is paused."],
+  Unpause: ["UnpauseActivityExecution", "The next attempt starts now.", "The activity continues."],
+  Reset: ["ResetActivityExecution", "It runs again now, and attempts are counted from 1.", "The activity is reset."],
+  Cancel: ["RequestCancelActivityExecution", "A running attempt is asked to stop.", "Cancellation is requested."],
+  Terminate: ["TerminateActivityExecution", "It ends at once, and its worker's result is discarded.", "The activity is terminated."],
+});
 
-/** @param {string} verb @param {ActivityInfo} info */
+/** @param {keyof ACTIONS} verb @param {ActivityInfo} info */
 const action = (verb, { activityId = "", runId }) => actionButton(verb, () => openAction({
   title: `${verb} ${clip(activityId, 80)}`,
   text: ACTIONS[verb][1],
   verb: `${verb} activity`,
   isFinal: verb === "Terminate",
-  command: () => command(`raftoral activity ${verb.toLowerCase()}`, { run: runId }, activityId),
-  async perform(_, requestId) {
-    await send(ACTIONS[verb][0], { activityId, runId, identity, requestId });
-    return ACTIONS[verb][1];
+  fields: verb === "Reset" ? [] : [{ ...REASON, isOptional: true }],
+  command: ({ reason }) => command(`raftoral activity ${verb.toLowerCase()}`, { run: runId, reason }, activityId),
+  async perform({ reason }, requestId) {
+    const request = { activityId, runId, identity, requestId };
+    await (verb === "Reset" ? send(ACTIONS[verb][0], request) : send(ACTIONS[verb][0], { ...request, reason }));
+    return ACTIONS[verb][2];
   },
-}));
+}), verb === "Terminate" ? "danger" : "");
+
+/** @param {ActivityInfo} info @returns {Temporal.activity.ActivityOptions} */
+function optionsIn(info) {
+  const { startToCloseTimeout, scheduleToCloseTimeout, scheduleToStartTimeout, heartbeatTimeout, retryPolicy, priority } = info;
+  const taskQueue = { name: info.taskQueue };
+  return { taskQueue, startToCloseTimeout, scheduleToCloseTimeout, scheduleToStartTimeout, heartbeatTimeout, retryPolicy, priority };
+}
 
 /** @param {Calls["DescribeActivityExecution"]} description @param {Wait | undefined} wait */
 const details = ({ info = {}, input, outcome }, wait) => [
   h("div.heading", h("div.title", h("h1.id", info.activityId), runState(info.status, wait)),
-    !outcome && h("div.buttons", [/PAUSE/.test(info.runState ?? "") ? "Unpause" : "Pause", "Reset", "Cancel", "Terminate"]
-      .map((verb) => action(verb, info)))),
+    !outcome && h("div.buttons", action(/PAUSE/.test(info.runState ?? "") ? "Unpause" : "Pause", info),
+      actionButton("Change options…", () => changeActivityOptions({ activityId: info.activityId, runId: info.runId }, optionsIn(info))),
+      action("Reset", info), action("Cancel", info), action("Terminate", info))),
   facts({
     "Waiting for": wait && [wait.summary, " ", muted(wait.remedy ?? when(wait.untilMilliseconds))],
     Type: [info.activityType?.name, muted(" in the queue "), info.taskQueue],
     Attempt: [count(info.attempt), muted(" ", words(info.runState, "STATE"), " ", info.lastWorkerIdentity)],
-    Started: when(info.scheduleTime),
-    Ended: when(info.closeTime),
+    ...optionFacts(optionsIn(info)),
+    Started: stamp(info.scheduleTime),
+    Ended: stamp(info.closeTime),
     Input: payloads(input),
     Result: payloads(outcome?.result),
     Failure: failure(outcome ? outcome.failure : info.lastFailure),
@@ -63,7 +75,7 @@ export function activities(visit) {
     }
     const page = one ? { executions: [one.info ?? {}] }
       : await visit.call("ListActivityExecutions", { query, pageSize: 50, nextPageToken: pages.token }, 70);
-    const runIds = (page.executions ?? []).filter((row) => !row.closeTime).map((row) => row.runId);
+    const runIds = (page.executions ?? []).filter((row) => !row.closeTime).map((row) => row.runId ?? "");
     waits = new Map((await visit.call("GetWaits", { runIds })).waits?.map((wait) => [wait.runId, wait]));
     [rows, pages.next] = [page.executions ?? [], page.nextPageToken ?? ""];
   });
@@ -75,7 +87,7 @@ export function activities(visit) {
   }
 
   return () => (activityId ? one && details(one, waits.get(one.info?.runId)) : [
-    heading("Activities without a workflow"),
+    heading("Standalone activities", link(href("operations"), "Standalone Nexus operations")),
     h("form", { role: "search", onsubmit },
       h("input", { type: "search", name: "q", value: query, "aria-label": "Filter", placeholder: "A filter: ActivityType = 'resize'" })),
     rows && (rows.length
@@ -84,8 +96,8 @@ export function activities(visit) {
         cells: [runState(row.status, waits.get(row.runId)), id(row.activityId, href("activities", { id: row.activityId, run: row.runId })),
           name(row.activityType?.name), name(waits.get(row.runId)?.summary), when(row.scheduleTime)],
       })))
-      : empty(query ? "No activity matches" : "No activities yet")),
+      : empty(query ? "No activity matches" : "No standalone activities yet",
+        h("p", "Clients start these directly. The activities of a workflow are in its timeline."))),
     pages.buttons(),
-    h("p", h("a", { href: href("operations") }, "Nexus operations without a workflow")),
   ]);
 }

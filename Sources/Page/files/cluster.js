@@ -1,8 +1,8 @@
 // The nodes, and what has happened to them. A node answers this without a majority, too.
 import { h } from "./dom.js";
 import { bytes, count, int, now } from "./format.js";
-import { dotted, id, muted, notes, state, table, verdict, when } from "./parts.js";
-import { shared } from "./visit.js";
+import { dotted, facts as factList, id, link, muted, notes, stamp, state, table, verdict, when } from "./parts.js";
+import { href, shared } from "./visit.js";
 
 const CERTIFICATE_WARNING_MILLISECONDS = 14 * 86400 * 1000;
 
@@ -26,6 +26,18 @@ function row({ nodeId, address, answers, isLeader, isVoter, isNonVoter, lagEntry
   };
 }
 
+/** @param {ClusterReport} report */
+function protection({ nodes = [], archiveMilliseconds, backupMilliseconds }) {
+  const locations = [...new Set(nodes.map((node) => node.facts?.archiveLocation).filter(Boolean))];
+  return factList({
+    Archive: locations.length ? locations.map((location) => h("div", h("code", location)))
+      : ["Off. Start the nodes with ", h("code", "--archive"), " to copy every change to a bucket or a folder."],
+    "Archived up to": locations.length > 0 && (stamp(archiveMilliseconds) ?? "Not known yet"),
+    "Last backup": stamp(backupMilliseconds) ?? "None since these nodes started",
+    "Cold storage": link(href("namespace"), "See the namespace's retention, cold storage and quotas"),
+  });
+}
+
 /** @type {View} */
 export function cluster(visit) {
   visit.title = "Cluster";
@@ -36,13 +48,11 @@ export function cluster(visit) {
     }
     return report && [
       verdict(report.health, "h1", report.verdict),
-      h("p.lead", dotted(`As node ${report.answeringNodeId} sees it`,
-        report.backupMilliseconds ? ["Backup ", when(report.backupMilliseconds)] : "No backup by these nodes",
-        report.archiveMilliseconds && ["Archived ", when(report.archiveMilliseconds)],
-        report.clusterId && ["Cluster ", id(report.clusterId)])),
+      h("p.lead", dotted(`As node ${report.answeringNodeId} sees it`, report.clusterId && ["Cluster ", id(report.clusterId)])),
       notes(report),
       table("nodes", ["Role", "Node.main.wide", "Lag.number", "Memory.number", "Cache.number", "Free disk.number",
-        "Certificate ends.number", "Version.number", "Up for.number"], (report.nodes ?? []).map(row)),
+        "Certificate expires.number", "Version.number", "Up for.number"], (report.nodes ?? []).map(row)),
+      h("h2", "Archive and backups"), protection(report),
       report.events && [h("h2", "Recent events"), h("dl", report.events.map(({ milliseconds, text }) =>
         h("div", { key: `${milliseconds} ${text}` }, h("dt", when(milliseconds)), h("dd", text))))],
     ];

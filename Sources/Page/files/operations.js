@@ -1,4 +1,4 @@
-// The Nexus operations without a workflow.
+// The standalone Nexus operations.
 import { identity } from "./actions.js";
 import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
@@ -11,15 +11,15 @@ const COLUMNS = ["Status", "Operation id.main", "Endpoint", "Waiting for.wide", 
 /** @param {"Cancel" | "Terminate"} verb @param {OperationInfo} operation */
 const action = (verb, { operationId = "", runId }) => actionButton(verb, () => openAction({
   title: `${verb} ${clip(operationId, 80)}`,
-  text: verb === "Cancel" ? "Its handler is asked to end it." : "It ends at once. Its handler continues.",
+  text: verb === "Cancel" ? "Asks its handler to cancel it." : "It ends at once. Its handler continues.",
   verb: `${verb} operation`,
   isFinal: verb === "Terminate",
   command: () => command(`raftoral operation ${verb.toLowerCase()}`, { run: runId }, operationId),
   async perform(_, requestId) {
     await send(`${verb === "Cancel" ? "RequestCancel" : verb}NexusOperationExecution`, { operationId, runId, identity, requestId });
-    return verb === "Cancel" ? "The handler is asked." : "The operation is terminated.";
+    return verb === "Cancel" ? "Cancellation is requested." : "The operation is terminated.";
   },
-}));
+}), verb === "Terminate" ? "danger" : "");
 
 /** @type {View} */
 export function operations(visit) {
@@ -31,12 +31,12 @@ export function operations(visit) {
   let waits = new Map();
   visit.poll(async () => {
     const page = await visit.call("ListNexusOperationExecutions", { query, pageSize: 50, nextPageToken: pages.token }, 70);
-    const runIds = (page.operations ?? []).filter((row) => !row.closeTime).map((row) => row.runId);
+    const runIds = (page.operations ?? []).filter((row) => !row.closeTime).map((row) => row.runId ?? "");
     waits = new Map((await visit.call("GetWaits", { runIds })).waits?.map((wait) => [wait.runId, wait]));
     [rows, pages.next] = [page.operations ?? [], page.nextPageToken ?? ""];
   });
   return () => [
-    heading("Nexus operations without a workflow"),
+    heading("Standalone Nexus operations"),
     query && h("p.muted", query),
     rows && (rows.length
       ? table("operations", COLUMNS, rows.map((row) => ({
@@ -45,7 +45,7 @@ export function operations(visit) {
           name(waits.get(row.runId)?.summary), when(row.scheduleTime),
           !row.closeTime && h("div.buttons", action("Cancel", row), action("Terminate", row))],
       })))
-      : empty("No operation")),
+      : empty(query ? "No operation matches" : "No standalone Nexus operations yet")),
     pages.buttons(),
   ];
 }

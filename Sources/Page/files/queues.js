@@ -1,10 +1,8 @@
 // Task queues, also those that nobody polls, and the workers.
-import { readDeployments } from "./deployments.js";
 import { h } from "./dom.js";
-import { endpoints } from "./endpoints.js";
 import { count, int, plural, quote, words } from "./format.js";
-import { empty, heading, link, muted, name, state, table, when } from "./parts.js";
-import { href } from "./visit.js";
+import { empty, heading, link, muted, name, Pages, state, table, when } from "./parts.js";
+import { href, refresh } from "./visit.js";
 
 const WORKER_COUNT_MAX = 200;
 
@@ -51,13 +49,12 @@ export function queues(visit) {
   let listed;
   /** @type {Calls["ListWorkers"]} */
   let workers = {};
-  /** @type {Child} */
-  let deployments;
+  const pages = new Pages(refresh);
   visit.poll(async () => {
-    [listed, workers] = await Promise.all([visit.call("ListQueues"), visit.call("ListWorkers", { pageSize: WORKER_COUNT_MAX })]);
-    if (!only) deployments = await readDeployments(visit);
+    [listed, workers] = await Promise.all([visit.call("ListQueues", {}),
+      visit.call("ListWorkers", { pageSize: WORKER_COUNT_MAX, nextPageToken: pages.token })]);
+    pages.next = workers.nextPageToken ?? "";
   });
-  const endpointTable = endpoints(visit);
 
   return () => {
     if (!listed) return null;
@@ -68,16 +65,14 @@ export function queues(visit) {
     const reports = (workers.workersInfo ?? []).map((info) => info.workerHeartbeat ?? {}).filter((worker) => isShown(worker.taskQueue));
     return [
       heading("Queues", only && link(href("queues"), "Show all queues")),
-      listed.learnsAboutWorkers && h("p.muted", "The leader is new, and still learns which queues have workers."),
+      listed.learnsAboutWorkers && h("p.muted", "The leader is new, and is still learning which queues have workers."),
       shown.length ? table("queues", ["State", "Queue.main", "Tasks of", "Workers.wide", "Backlog.number", "Oldest task.number",
-        "Tasks a second.number", "Last poll.number"], shown.map(queueRow))
+        "Tasks per second.number", "Last poll.number"], shown.map(queueRow))
         : empty("No queue has workers or work", h("p", "A queue appears when a worker polls it, or a task waits in it.")),
       Boolean(listed.omittedCount) && h("p.muted", `and ${plural(listed.omittedCount, "further queue")}`),
-      deployments,
       reports.length > 0 && [h("h2", "Workers"), table("workers", ["Worker.main", "Queue", "Host", "SDK and build.wide",
-        "Free for workflows.number", "Free for activities.number", "Heartbeat.number"], reports.map(workerRow))],
-      workers.nextPageToken && h("p.muted", `These are the first ${WORKER_COUNT_MAX} workers. "temporal worker list" shows all.`),
-      !only && endpointTable(),
+        "Free workflow slots.number", "Free activity slots.number", "Heartbeat.number"], reports.map(workerRow))],
+      pages.buttons(),
     ];
   };
 }

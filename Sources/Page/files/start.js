@@ -1,0 +1,83 @@
+// Starting a workflow, from scratch or like an earlier run.
+import { identity } from "./actions.js";
+import { randomId } from "./api.js";
+import { command, NoCommand, openAction, send } from "./dialog.js";
+import { DURATION, Form, labelsOf, optionsOf, policy, TEXT } from "./form.js";
+import { clip, span } from "./format.js";
+import { runHref } from "./visit.js";
+import { basicOptions, dropEmptyRetries, furtherOptions, withoutSwiftQueue } from "./workflow-options.js";
+
+/** @typedef {Requests["StartWorkflowExecution"]} Start */
+
+/** These search attributes describe what happened to the earlier run, and not how it was started. */
+const SERVER_ATTRIBUTES = new RegExp("^(BuildIds|BinaryChecksums|RaftoralWaitsFor|Temporal(Scheduled|ExternalPayload|ChangeVersion"
+  + "|(Used)?WorkerDeployment|WorkflowVersioning|PauseInfo|ReportedProblems).*)$");
+
+/** @param {Start} original */
+function startForm(original) {
+  const whole = (/** @type {Start} */ request) => request;
+  const [type, queue, input] = basicOptions(whole, original);
+  const timing = optionsOf(whole, { section: "Start time" });
+  const reuse = optionsOf(whole, { section: "If the id is taken" });
+  return new Form([
+    type, queue,
+    optionsOf(whole)("workflowId", TEXT, "id", "Workflow id",
+      { isOptional: false, isHalf: false, value: original.workflowId ?? randomId(6) }),
+    input, ...furtherOptions(whole),
+    timing("workflowStartDelay", DURATION, "delay", "Delay", { hint: "none" }),
+    timing("cronSchedule", TEXT, "cron", "Cron schedule", { hint: "0 6 * * MON" }),
+    reuse("workflowIdConflictPolicy", policy([
+      ["WORKFLOW_ID_CONFLICT_POLICY_FAIL", "Do not start"],
+      ["WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING", "Open the running one"],
+      ["WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING", "Terminate it, then start"],
+    ]), "id-conflict", "By a running workflow"),
+    reuse("workflowIdReusePolicy", policy([
+      ["WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE", "Start a new run"],
+      ["WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE_FAILED_ONLY", "Start unless it completed"],
+      ["WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE", "Do not start"],
+    ]), "id-reuse", "By an ended workflow"),
+  ], original);
+}
+
+/** @param {Pick<Action, "title" | "text">} heading @param {Start} original @param {Flags} [like] names the run that it comes from */
+function open(heading, original, like) {
+  const form = startForm(original);
+  openAction({
+    ...heading,
+    verb: "Start",
+    fields: form.fields,
+    command(values) {
+      const { flags, emptied } = form.flags(values);
+      if (emptied.length) throw new NoCommand(`No raftoral command copies a run without its ${labelsOf(emptied).toLowerCase()}.`);
+      return command("raftoral workflow start", like ? { ...like, ...flags } : withoutSwiftQueue(flags));
+    },
+    async perform(values, requestId) {
+      const request = form.apply(values);
+      dropEmptyRetries(request);
+      const { runId, started } = await send("StartWorkflowExecution", { ...request, identity, requestId });
+      location.hash = runHref({ workflowId: request.workflowId, runId });
+      return started || values["id-conflict"] !== "use-existing" ? "The workflow has started." : "This workflow was already running.";
+    },
+  });
+}
+
+export const start = () => open({ title: "Start a workflow" }, {});
+
+/** @param {string | undefined} workflowId @param {HistoryEvent} event the first of the run @param {string} [runId] */
+export function startAgain(workflowId, { workflowExecutionStartedEventAttributes: first = {}, userMetadata }, runId) {
+  const { workflowType, input, header, memo, retryPolicy, cronSchedule, priority, versioningOverride } = first;
+  const { workflowExecutionTimeout, workflowRunTimeout, workflowTaskTimeout } = first;
+  const attributes = Object.entries(first.searchAttributes?.indexedFields ?? {}).filter(([name]) => !SERVER_ATTRIBUTES.test(name));
+  const text = [
+    "Starts a new run with the same input and options. Every step runs again.",
+    first.parentWorkflowExecution && "The new run has no parent, so the parent of this run will not get its result.",
+    first.completionCallbacks && "Completion callbacks are not copied.",
+    span(first.firstWorkflowTaskBackoff) > 0 && !cronSchedule && "The start delay is not copied.",
+  ].filter(Boolean).join(" ");
+  open({ title: `Start ${clip(workflowId ?? "", 80)} again`, text }, {
+    workflowId, workflowType, input, header, memo, retryPolicy, cronSchedule, priority, versioningOverride, userMetadata,
+    workflowExecutionTimeout, workflowRunTimeout, workflowTaskTimeout,
+    taskQueue: { name: first.taskQueue?.name },
+    searchAttributes: attributes.length ? { indexedFields: Object.fromEntries(attributes) } : undefined,
+  }, { like: workflowId, "like-run": runId ?? first.originalExecutionRunId });
+}

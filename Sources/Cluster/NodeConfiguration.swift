@@ -70,6 +70,8 @@ public struct NodeConfiguration: Sendable {
     public var metrics = MetricsRegistry()
     /// Set for `raftoral dev`. Such a node takes no connection before `Node.beginDevelopment`.
     package var development: DevelopmentSettings?
+    /// Set for the nodes of `raftoral dev --nodes`, which have no `development`.
+    package var isDevelopment = false
     /// For tests: what the node says it knows, in the place of `Version.protocolLevel`.
     @_spi(Simulation) public var protocolLevel = Version.protocolLevel
     @_spi(Simulation) public var observer: (any NodeObserver)?

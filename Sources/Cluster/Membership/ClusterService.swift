@@ -180,7 +180,8 @@ extension ClusterService {
         ClusterStatusResponse(
             nodeID: node.id, clusterID: node.clusterID, address: node.address.description, version: Version.text,
             members: clusterMembers, groups: groups.map { status(of: $0) },
-            protocolLevel: peers.membership.state.protocolLevel)
+            protocolLevel: peers.membership.state.protocolLevel,
+            isDevelopment: node.configuration.isDevelopment || node.configuration.development != nil)
     }
 
     private var clusterMembers: [ClusterMember] {

@@ -22,7 +22,7 @@ package enum TestService {
         func serve(_ method: String, _ handler: @escaping (any ServiceCall, _ milliseconds: Int64) -> Void) {
             router.server.unary("/temporal.api.testservice.v1.TestService/" + method) { unary, bytes in
                 let call: any ServiceCall = unary
-                guard let milliseconds = try? milliseconds(in: Array(bytes)) else {
+                guard let milliseconds = try? Self.milliseconds(in: Array(bytes)) else {
                     return call.fail(.invalidArgument, "the request of \(method) is malformed, or its time is negative")
                 }
                 handler(call, milliseconds)

@@ -14,7 +14,7 @@ package struct BackupCommand: ClientCommand {
             Swift workflows. 'raftoral restore' makes a new cluster from it.
             """)
     @OptionGroup package var options: ClientOptions
-    @Option(help: "The file to write, or - for standard output.") var out: String
+    @Option(help: "The file to write, or - for standard output.", completion: .file()) var out: String
     @Flag(help: "Replace the file if it exists.") var force = false
 
     package init() {}

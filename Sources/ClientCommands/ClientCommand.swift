@@ -17,7 +17,7 @@ package struct ClientOptions: ParsableArguments {
             """, transform: PeerList.argument)
     var givenAddress: PeerList?
 
-    @Option(help: "table or json.")
+    @Option(name: .shortAndLong, help: "The output format.")
     package var output: OutputFormat = .table
 
     @Option(help: ConfigOption.help, completion: .file()) var config: String?
@@ -26,9 +26,8 @@ package struct ClientOptions: ParsableArguments {
 
     @Option(
         name: .customLong("timeout"),
-        help: """
-            Seconds to wait for an answer. (default: 15; no limit for the result of a workflow)
-            """)
+        help: .duration("How long to wait for a response. (default: 15s; no limit for the result of a workflow)"),
+        transform: TimeSpan.waitSeconds)
     var givenTimeout: UInt64?
 
     package init() {}
@@ -46,7 +45,7 @@ package struct ClientOptions: ParsableArguments {
 
 /// What the commands about workflows take besides.
 package struct NamespaceOption: ParsableArguments {
-    @Option(name: .shortAndLong, help: "The namespace of the workflows. (default: default)")
+    @Option(name: .shortAndLong, help: "The namespace. (default: default)")
     package var namespace: String = ""
 
     package init() {}
@@ -55,7 +54,7 @@ package struct NamespaceOption: ParsableArguments {
     var name: String { namespace.isEmpty ? defaultNamespace : namespace }
 }
 
-package enum OutputFormat: String, ExpressibleByArgument { case table, json }
+package enum OutputFormat: String, Choice { case table, json }
 
 /// A command that asks a node something.
 package protocol ClientCommand: ParsableCommand {

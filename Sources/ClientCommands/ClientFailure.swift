@@ -41,6 +41,7 @@ package struct ClientFailure: Error {
         if method.hasPrefix("/raftoral.WorkflowService/"), method != StartWorkflowRequest.methodPath {
             return "\n  • 'raftoral workflow list' lists the workflows."
         }
+        if method.hasSuffix("Schedule") { return "\n  • 'raftoral schedule list' lists the schedules." }
         let namesNode = [RemoveRequest.methodPath, TransferLeaderRequest.methodPath].contains(method)
         return namesNode ? "\n  • 'raftoral cluster members' lists the nodes." : ""
     }
@@ -65,6 +66,8 @@ package struct ClientFailure: Error {
             case .notFound: Self.whereToLook(after: method)
             case .alreadyExists where method == Temporal.RegisterNamespaceRequest.methodPath:
                 "\n  • 'raftoral namespace update' changes it."
+            case .alreadyExists where method.hasSuffix("/CreateSchedule"): "\n  • 'raftoral schedule update' changes it."
+            case .alreadyExists where method.hasSuffix("/AddSearchAttributes"): ""
             case .alreadyExists: "\n  • Choose another id, or leave it out to get a generated one."
             case .resourceExhausted:
                 "\n  • The node is overloaded, or lacks space, or a quota is reached: try again later."

@@ -25,14 +25,14 @@ package struct ClientSecurityOptions: ParsableArguments {
     @Flag(help: "Use TLS, and accept the system's CAs. Implied by --tls-ca and --tls-cert.")
     var tls = false
 
-    @Option(help: ArgumentHelp(TLSHelp.certificate)) var tlsCert: String?
-    @Option(help: ArgumentHelp(TLSHelp.key)) var tlsKey: String?
-    @Option(help: ArgumentHelp(TLSHelp.trusted)) var tlsCA: String?
+    @Option(help: ArgumentHelp(TLSHelp.certificate), completion: .file()) var tlsCert: String?
+    @Option(help: ArgumentHelp(TLSHelp.key), completion: .file()) var tlsKey: String?
+    @Option(help: ArgumentHelp(TLSHelp.trusted), completion: .file()) var tlsCA: String?
 
     @Option(help: "The name that the certificates of nodes must have. Turns TLS on. Default: the host that is called.")
     var tlsServerName: String?
 
-    @Option(help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.")
+    @Option(help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.", completion: .file())
     var tokenFile: String?
 
     package init() {}

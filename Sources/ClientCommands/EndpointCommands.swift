@@ -50,7 +50,7 @@ package struct EndpointCommand: ParsableCommand {
     }
 
     struct Create: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Create an endpoint.")
+        static let configuration = CommandConfiguration(commandName: "create", abstract: "Create an endpoint.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
@@ -68,7 +68,7 @@ package struct EndpointCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Show an endpoint.")
+        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show an endpoint.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
@@ -83,7 +83,7 @@ package struct EndpointCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "List the endpoints.")
+        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the endpoints.")
 
         @OptionGroup var options: ClientOptions
 
@@ -100,7 +100,7 @@ package struct EndpointCommand: ParsableCommand {
 
     struct Update: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Change the target or the description of an endpoint.",
+            commandName: "update", abstract: "Change the target or the description of an endpoint.",
             discussion: "Requests that wait for a handler go to the new target.")
 
         @OptionGroup var options: ClientOptions
@@ -123,7 +123,7 @@ package struct EndpointCommand: ParsableCommand {
 
     struct Delete: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete an endpoint.", discussion: "Its operations that no handler has started yet fail.")
+            commandName: "delete", abstract: "Delete an endpoint.", discussion: "Its operations that no handler has started yet fail.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name

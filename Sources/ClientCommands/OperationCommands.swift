@@ -6,19 +6,19 @@ import RaftoralTemporalMessages
 /// `raftoral operation …`, by the calls of Temporal's API.
 package struct OperationCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "operation", abstract: "Manage Nexus operations without a workflow.",
+        commandName: "operation", abstract: "Manage standalone Nexus operations.",
         subcommands: [Describe.self, List.self, Cancel.self, Terminate.self, Delete.self])
 
     package init() {}
 
     struct Target: ParsableArguments {
         @Argument(help: "The operation's id.") var id: String
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var runID: String = ""
+        @Option(name: .run, help: "The run's id. Default: the newest run.") var runID: String = ""
         @OptionGroup var scope: NamespaceOption
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Show an operation, and why it waits.")
+        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show an operation, and why it waits.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -35,12 +35,12 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "List operations: the open ones first, newest first.")
+        static let configuration = CommandConfiguration(commandName: "list", abstract: "List operations: the open ones first, newest first.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
         @Option(name: .shortAndLong, help: "A filter, such as \"Endpoint = 'payments'\".") var query: String = ""
-        @Option(help: "The number of operations, up to 1000.") var limit: Int32 = 100
+        @Option(help: "The maximum number of operations, up to 1000.") var limit: Int32 = 100
 
         func validate() throws {
             guard (1...1_000).contains(limit) else { throw ValidationError("--limit is from 1 to 1000.") }
@@ -62,11 +62,11 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct Cancel: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Ask the handler of an operation to end it.")
+        static let configuration = CommandConfiguration(commandName: "cancel", abstract: "Ask the handler of an operation to cancel it.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
-        @Option(help: "Why.") var reason: String = ""
+        @Option(help: "The reason, which is stored with the operation.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.RequestCancelNexusOperationExecutionRequest(
@@ -78,11 +78,11 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct Terminate: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "End an operation at once. Its handler continues.")
+        static let configuration = CommandConfiguration(commandName: "terminate", abstract: "End an operation at once. Its handler continues.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
-        @Option(help: "Why.") var reason: String = ""
+        @Option(help: "The reason, which is stored with the operation.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.TerminateNexusOperationExecutionRequest(
@@ -95,7 +95,7 @@ package struct OperationCommand: ParsableCommand {
 
     struct Delete: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Terminate an operation unless it has ended, and remove it.")
+            commandName: "delete", abstract: "Terminate an operation unless it has ended, and remove it.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target

@@ -7,24 +7,24 @@ import RaftoralTransport
 /// `raftoral token …`
 package struct TokenCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "token", abstract: "Make tokens for callers.", subcommands: [Create.self])
+        commandName: "token", abstract: "Create access tokens.", subcommands: [Create.self])
 
     package init() {}
 
     struct Create: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Print a new token, and its line for the access file.",
+            commandName: "create", abstract: "Print a new token, and its line for the access file.",
             discussion: "It calls no node. The token works once the line is in the --access-file of the nodes.")
 
         @Argument(help: "Who gets the token. The logs of nodes name the caller by it.") var name = "caller"
         @Option(help: "reader, operator, worker, backup or admin; ROLE:NAMESPACE for one namespace. May be repeated.")
         var role = ["reader"]
         @Option(
-            help: "The time after which nodes refuse it, such as 90d. Default: never.", transform: TimeSpan.argument)
+            help: .duration("The time after which nodes refuse it, such as 90d. Default: never."), transform: TimeSpan.argument)
         var expiresIn: TimeSpan?
-        @Option(help: "A new file for the token, which only you can read. Then only the line is printed.")
+        @Option(help: "A new file for the token, which only you can read. Then only the line is printed.", completion: .file())
         var save: String?
-        @Option(help: "table or json.") var output = OutputFormat.table
+        @Option(name: .shortAndLong, help: "The output format.") var output = OutputFormat.table
 
         func validate() throws {
             for word in [name] + role

@@ -4,14 +4,14 @@ import RaftoralMessages
 extension ClusterCommands {
     struct Upgrade: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Convert the Swift workflows of an earlier version into the present format.",
+            commandName: "upgrade", abstract: "Convert the Swift workflows of an earlier version into the present format.",
             discussion: """
                 Until then they run as before, and clients of Temporal's API cannot start Swift workflows. The command first \
                 makes a backup, through the first node of --address that can make it: the only way back is to restore it. \
                 Running workflows continue. Repeat the command if it was interrupted.
                 """)
         @OptionGroup var options: ClientOptions
-        @Option(help: "The file for the backup.") var backup: String
+        @Option(help: "The file for the backup.", completion: .file()) var backup: String
         @Flag(help: "Replace the file if it exists.") var force = false
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {

@@ -11,7 +11,7 @@ package struct VariableCommand: ParsableCommand {
 
     struct Put: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Write a variable.", usage: "raftoral variable put [<options>] <key> <value>")
+            commandName: "put", abstract: "Write a variable.", usage: "raftoral variable put [<options>] <key> <value>")
         @OptionGroup var options: ClientOptions
         @OptionGroup var variable: KeyAndValue
 
@@ -23,7 +23,7 @@ package struct VariableCommand: ParsableCommand {
     }
 
     struct Get: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Read a variable.")
+        static let configuration = CommandConfiguration(commandName: "get", abstract: "Read a variable.")
         @OptionGroup var options: ClientOptions
         @Argument(help: "The variable's key.") var key: String
         @Flag(help: "Read a node's own state, which may be slightly old, without asking the leader.") var stale =
@@ -62,7 +62,7 @@ package struct VariableCommand: ParsableCommand {
     }
 
     struct Delete: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Delete a variable.")
+        static let configuration = CommandConfiguration(commandName: "delete", abstract: "Delete a variable.")
         @OptionGroup var options: ClientOptions
         @Argument(help: "The variable's key.") var key: String
 

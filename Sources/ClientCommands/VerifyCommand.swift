@@ -5,7 +5,7 @@ import RaftoralMessages
 extension ClusterCommands {
     struct Verify: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Compare the state of all replicas, and name the runs that differ.",
+            commandName: "verify", abstract: "Compare the state of all replicas, and name the runs that differ.",
             discussion: """
                 The cluster continues to work. The exit code is 1 if replicas differ, and 4 if a member could not be compared.
                 """)

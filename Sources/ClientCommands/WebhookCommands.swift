@@ -3,7 +3,7 @@ import RaftoralMessages
 
 package struct WebhookCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "webhook", abstract: "Send webhooks again that were given up.",
+        commandName: "webhook", abstract: "Resend webhooks whose delivery has failed permanently.",
         subcommands: [Resend.self, Dismiss.self])
 
     package init() {}
@@ -11,9 +11,9 @@ package struct WebhookCommand: ParsableCommand {
     struct Selection: ParsableArguments {
         @OptionGroup var scope: NamespaceOption
         @Argument(help: "The workflow's id.") var id: String?
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var run: String?
+        @Option(name: .run, help: "The run's id. Default: the newest run.") var run: String?
         @Option(help: "Only those to this server, such as https://shop.example.com.") var origin: String?
-        @Flag(help: "All of the namespace that 'raftoral status' reports.") var all = false
+        @Flag(help: "All failed webhooks of the namespace that 'raftoral status' reports.") var all = false
 
         func validate() throws {
             let named = [id, run, origin].compactMap { $0 }
@@ -38,7 +38,7 @@ package struct WebhookCommand: ParsableCommand {
 
     struct Resend: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Send webhooks again that were given up.",
+            commandName: "resend", abstract: "Resend webhooks whose delivery has failed permanently.",
             discussion: "Each begins with its first attempt, and is retried as usual.")
 
         @OptionGroup var options: ClientOptions
@@ -51,7 +51,7 @@ package struct WebhookCommand: ParsableCommand {
 
     struct Dismiss: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Stop reporting webhooks that were given up.",
+            commandName: "dismiss", abstract: "Stop reporting webhooks whose delivery has failed permanently.",
             discussion: "You can still send them again by the id of their workflow.")
 
         @OptionGroup var options: ClientOptions

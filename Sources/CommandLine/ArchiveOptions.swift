@@ -13,7 +13,7 @@ struct ArchiveOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "The keys of the archive, one on each line, as 'openssl rand -hex 32' writes them. The first one encrypts.",
-            valueName: "file"))
+            valueName: "file"), completion: .file())
     var archiveKeyFile: String?
 
     @Flag(help: "Allow an archive that is not encrypted.")
@@ -21,19 +21,19 @@ struct ArchiveOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Delete what only a restore to an earlier time needs, such as 7d. Default: keep all.", valueName: "time"),
+            "How far back a restore stays possible, such as 7d. Older objects are deleted. Default: keep all.", valueName: "duration"),
         transform: TimeSpan.argument)
     var archiveKeep: TimeSpan?
 
     @Option(
         help: ArgumentHelp(
             "Stop serving while the archive is older than this, such as 30s. That bounds the loss. Default: continue.",
-            valueName: "time"), transform: TimeSpan.argument)
+            valueName: "duration"), transform: TimeSpan.argument)
     var archiveLagMax: TimeSpan?
 
     @Option(
         help: ArgumentHelp(
-            "Serve although an archive with a lag bound is gone for good. The node's refusals name the index. "
+            "Serve although an archive with a lag bound is permanently lost. The node's refusals name the index. "
                 + "No standby of that archive may be promoted.", valueName: "index"))
     var abandonArchive: UInt64?
 

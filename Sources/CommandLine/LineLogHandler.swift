@@ -31,7 +31,7 @@ struct LineLogHandler: LogHandler {
     }
 }
 
-enum LogFormat: String, ExpressibleByArgument {
+enum LogFormat: String, Choice {
     case text, json
 
     /// An event of now as one line.

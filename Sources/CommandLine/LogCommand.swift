@@ -30,7 +30,7 @@ struct LogCommand: ParsableCommand {
 
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract:
+            commandName: "verify", abstract:
                 "Check the log and every page of the state stores. If one is damaged, exit with 1 and name the file.")
         @OptionGroup var target: Target
 
@@ -69,7 +69,7 @@ struct LogCommand: ParsableCommand {
 
     struct Dump: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Print every record: segment, offset, group, kind, index, term, bytes.")
+            commandName: "dump", abstract: "Print every record: segment, offset, group, kind, index, term, bytes.")
         @OptionGroup var target: Target
 
         func run() throws {

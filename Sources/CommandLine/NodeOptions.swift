@@ -19,7 +19,7 @@ struct NodeOptions: ParsableArguments {
             """, transform: HostPort.argument)
     var clientAddress: HostPort?
 
-    @Option(help: "Where the node keeps its data. Default: a directory named after the address in ./raftoral-data.")
+    @Option(help: "Where the node keeps its data. Default: a directory named after the address in ./raftoral-data.", completion: .directory)
     var dataDir: String?
 
     @Option(
@@ -49,10 +49,10 @@ struct NodeOptions: ParsableArguments {
 
     @OptionGroup(title: "TLS and access") var security: SecurityOptions
 
-    @Option(help: "trace, debug, info, notice, warning, error or critical.")
+    @Option(help: "The lowest level that is logged.")
     var logLevel: Logger.Level = .info
 
-    @Option(help: "text or json. Logs go to standard error.")
+    @Option(help: "The format of the log, which goes to standard error.")
     var logFormat: LogFormat = .text
 
     func validate() throws {
@@ -87,4 +87,10 @@ struct NodeOptions: ParsableArguments {
     }
 }
 
-extension Logger.Level: @retroactive ExpressibleByArgument {}
+extension Logger.Level: @retroactive ExpressibleByArgument {
+    /// It also takes the names that Temporal's server has.
+    public init?(argument: String) {
+        let synonyms = ["warn": "warning", "fatal": "critical", "never": "critical"]
+        self.init(rawValue: synonyms[Spelling.key(argument)] ?? Spelling.key(argument))
+    }
+}

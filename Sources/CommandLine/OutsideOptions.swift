@@ -17,7 +17,7 @@ struct OutsideOptions: ParsableArguments {
         name: .customLong("url-ca"),
         help: ArgumentHelp(
             "The authorities (PEM) for the certificates of these URLs. Default: those of the system.", valueName: "file"
-        ))
+        ), completion: .file())
     var caFile: String?
 
     @Option(

@@ -17,7 +17,7 @@ extension WorkflowCommand {
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
         @Option(help: "Only this type.") var type: String?
-        @Option(help: "At most so many, the newest first.") var limit: Int = 10_000
+        @Option(help: "The maximum number of workflows to check, newest first.") var limit: Int = 10_000
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             var registry = WorkflowRegistry()

@@ -5,11 +5,11 @@ import RaftoralClientCommands
 /// What `serve` and `dev` may keep in memory and on disk.
 struct ResourceOptions: ParsableArguments {
     @Option(
-        help: "The memory that the node keeps to, such as 512MiB or 2GiB. Further runs wait on disk.",
+        help: .size("The node's memory limit, such as 512MiB or 2GiB. Runs that do not fit stay on disk."),
         transform: MemorySize.argument)
     var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
 
-    @Option(help: "The least retention that a namespace may be given, from 1s.", transform: TimeSpan.argument)
+    @Option(help: .duration("The shortest retention that a namespace may be given, from 1s."), transform: TimeSpan.argument)
     var minRetention = TimeSpan(seconds: Int64(WorkflowLimits().retentionMillisecondsMin / 1000))
 
     @Option(help: ConfigOption.help, completion: .file()) var config: String?

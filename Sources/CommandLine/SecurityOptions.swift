@@ -5,28 +5,28 @@ import RaftoralClientCommands
 
 /// How a node proves who it is, and which callers it accepts.
 struct SecurityOptions: ParsableArguments {
-    @Option(help: ArgumentHelp(TLSHelp.certificate)) var tlsCert: String?
-    @Option(help: ArgumentHelp(TLSHelp.key)) var tlsKey: String?
-    @Option(help: ArgumentHelp(TLSHelp.trusted)) var tlsCA: String?
+    @Option(help: ArgumentHelp(TLSHelp.certificate), completion: .file()) var tlsCert: String?
+    @Option(help: ArgumentHelp(TLSHelp.key), completion: .file()) var tlsKey: String?
+    @Option(help: ArgumentHelp(TLSHelp.trusted), completion: .file()) var tlsCA: String?
 
     @Option(help: "Whether clients need certificates of --tls-ca: none, optional or required.")
     var tlsClientAuth: TLSClientAuthentication = .none
 
-    @Option(help: "PEM file of the certificate for connections between nodes. All nodes need one of --peer-tls-ca.")
+    @Option(help: "PEM file of the certificate for connections between nodes. All nodes need one of --peer-tls-ca.", completion: .file())
     var peerTLSCert: String?
 
-    @Option(help: "PEM file of the key of --peer-tls-cert.")
+    @Option(help: "PEM file of the key of --peer-tls-cert.", completion: .file())
     var peerTLSKey: String?
 
     @Option(
         name: .customLong("peer-tls-ca"),
-        help: "PEM file of the CA of nodes. Whoever has a certificate of this CA is accepted as a node.")
+        help: "PEM file of the CA of nodes. Whoever has a certificate of this CA is accepted as a node.", completion: .file())
     var peerTLSCA: String?
 
-    @Option(help: "File with a secret that all nodes share, as an alternative to --peer-tls-cert.")
+    @Option(help: "File with a secret that all nodes share, as an alternative to --peer-tls-cert.", completion: .file())
     var clusterTokenFile: String?
 
-    @Option(help: "File with the roles of callers. Default: everybody may do everything.")
+    @Option(help: "File with the roles of callers. Default: everybody may do everything.", completion: .file())
     var accessFile: String?
 
     @Option(help: "URL of an OpenID provider, exactly as in its tokens. The node accepts its JWTs.")
@@ -35,10 +35,10 @@ struct SecurityOptions: ParsableArguments {
     @Option(help: "The audience that JWTs must have. May be repeated: one of them.")
     var oidcAudience: [String] = []
 
-    @Option(help: "File with the public keys of JWTs, as a JWK set. Default: those of --oidc-issuer.")
+    @Option(help: "File with the public keys of JWTs, as a JWK set. Default: those of --oidc-issuer.", completion: .file())
     var jwksFile: String?
 
-    @Option(help: "PEM file of the CAs of the provider's certificate. Default: those of the system.")
+    @Option(help: "PEM file of the CAs of the provider's certificate. Default: those of the system.", completion: .file())
     var oidcCA: String?
 
     @Option(help: "The claim with permissions such as shop:write.")
@@ -50,7 +50,7 @@ struct SecurityOptions: ParsableArguments {
     @Option(help: "The provider's client as which the web UI and 'raftoral login' sign people in.")
     var oidcClientID: String?
 
-    @Option(help: "File with the secret of --oidc-client-id, if it has one.")
+    @Option(help: "File with the secret of --oidc-client-id, if it has one.", completion: .file())
     var oidcClientSecretFile: String?
 
     @Option(help: "A scope that a sign-in asks for. May be repeated.")
@@ -80,4 +80,6 @@ struct SecurityOptions: ParsableArguments {
     }
 }
 
-extension TLSClientAuthentication: ExpressibleByArgument {}
+extension TLSClientAuthentication: ExpressibleByArgument {
+    public init?(argument: String) { self.init(rawValue: Spelling.key(argument)) }
+}

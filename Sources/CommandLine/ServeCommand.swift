@@ -33,7 +33,7 @@ struct ServeCommand: NodeCommand {
     @Flag(help: "Keep everything in memory: nothing survives the end of the process.")
     var inMemory = false
 
-    @Option(help: "Seconds to keep asking --peers before giving up. With --bootstrap-expect a node never gives up.")
+    @Option(help: .duration("How long to try --peers, such as 2m. A number counts seconds. With --bootstrap-expect there is no limit."), transform: TimeSpan.waitSeconds)
     var discoveryTimeout: UInt64 = 30
 
     @Flag(

@@ -7,7 +7,7 @@ package struct DeploymentCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "deployment", abstract: "Choose which version of your workers gets the work.",
         discussion: "A worker deployment and its versions appear when their workers poll.",
-        subcommands: [List.self, Describe.self, SetCurrent.self, Ramp.self, Pin.self, Unpin.self, Delete.self])
+        subcommands: [List.self, Describe.self, SetCurrent.self, Ramp.self, Rollback.self, Pin.self, Unpin.self, Delete.self])
 
     package init() {}
 
@@ -18,16 +18,16 @@ package struct DeploymentCommand: ParsableCommand {
 
     /// What a change of the routing takes.
     struct Change: ParsableArguments {
-        @Option(help: "The build id of the version.") var build: String?
-        @Flag(help: "Instead, the workers without a version.") var unversioned = false
-        @Flag(help: "Also if the version has no workers, or lacks a busy task queue.") var force = false
-        @Option(help: "Who changes it. A deployment with a manager takes only that one.") var identity = "raftoral"
+        @Option(name: .build, help: "The build id of the version.") var build: String?
+        @Flag(help: "Use the unversioned workers instead of a --build.") var unversioned = false
+        @Flag(help: "Proceed even if the version has no workers, or lacks a busy task queue.") var force = false
+        @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.") var identity = "raftoral"
 
         var isNamed: Bool { (build?.isEmpty == false) != unversioned }
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "List the worker deployments.")
+        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the worker deployments.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
@@ -44,7 +44,7 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Show the versions, and the runs pinned to each.")
+        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show the versions, and the runs pinned to each.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -54,7 +54,7 @@ package struct DeploymentCommand: ParsableCommand {
 
     struct SetCurrent: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Send new and auto-upgrading workflows to a version.")
+            commandName: "set-current", abstract: "Send new and auto-upgrading workflows to a version.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -72,13 +72,13 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Ramp: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Send a share of them to another version.")
+        static let configuration = CommandConfiguration(commandName: "ramp", abstract: "Send a percentage of new and auto-upgrading workflows to another version.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
         @OptionGroup var change: Change
-        @Option(help: "The share of the workflow ids, from 0 to 100.") var percent: Float?
-        @Flag(help: "Instead, end the ramp.") var end = false
+        @Option(name: [.long, .customLong("percentage")], help: "The share of workflows, such as 25 or 25%.", transform: Spelling.percentage) var percent: Float?
+        @Flag(help: "End the ramp.") var end = false
 
         func validate() throws {
             let isEnd = end && change.build == nil && !change.unversioned && percent == nil
@@ -99,12 +99,12 @@ package struct DeploymentCommand: ParsableCommand {
 
     struct Pin: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Pin a running workflow to a version, whatever its code says.")
+            commandName: "pin", abstract: "Pin a running workflow to a version, overriding its code.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
-        @Option(help: "The build id of the version.") var build: String
-        @Option(help: "The workflow's id.") var id: String
+        @Option(name: .build, help: "The build id of the version.") var build: String
+        @Option(name: [.long, .customLong("workflow-id")], help: "The workflow's id.") var id: String
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let pin = Temporal.VersioningOverride.PinnedOverride(
@@ -115,12 +115,12 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Unpin: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Remove the override of a running workflow.")
+        static let configuration = CommandConfiguration(commandName: "unpin", abstract: "Remove the override of a running workflow.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
-        @Option(help: "The workflow's id.") var id: String
-        @Flag(help: "Instead, make it follow the current version, whatever its code says.") var autoUpgrade = false
+        @Option(name: [.long, .customLong("workflow-id")], help: "The workflow's id.") var id: String
+        @Flag(help: "Make the workflow follow the current version, overriding its code.") var autoUpgrade = false
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.setOverride(
@@ -131,13 +131,13 @@ package struct DeploymentCommand: ParsableCommand {
 
     struct Delete: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete an unused version, or a deployment without versions.")
+            commandName: "delete", abstract: "Delete an unused version, or a deployment without versions.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
-        @Option(help: "Only the version with this build id.") var build: String?
-        @Flag(help: "Also if open workflows are pinned to the version.") var force = false
-        @Option(help: "Who deletes it. A deployment with a manager takes only that one.") var identity = "raftoral"
+        @Option(name: .build, help: "Delete only the version with this build id.") var build: String?
+        @Flag(help: "Proceed even if open workflows are pinned to the version.") var force = false
+        @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.") var identity = "raftoral"
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             if let build {
@@ -168,7 +168,7 @@ extension ClusterClient {
         report(["workflow": id, "outcome": outcome], "\(id) \(outcome)")
     }
 
-    fileprivate func show(_ target: DeploymentCommand.Target) async throws(ClientFailure) {
+    func show(_ target: DeploymentCommand.Target) async throws(ClientFailure) {
         let request = Temporal.DescribeWorkerDeploymentRequest(
             namespace: target.scope.name, deploymentName: target.name)
         let info = try await call(request).workerDeploymentInfo ?? .init()

@@ -6,7 +6,7 @@ package enum CommandSuggestion {
     package static func complaint(about arguments: [String], of root: any ParsableCommand.Type) -> String? {
         guard let word = arguments.first, !word.hasPrefix("-"), word != "help" else { return nil }
         let names = root.configuration.subcommands.map(name)
-        guard !names.contains(word) else { return nil }
+        guard subcommand(word, of: root) == nil else { return nil }
         let nested = root.configuration.subcommands.flatMap { command in
             command.configuration.subcommands.map { (word: name($0), path: "\(name(command)) \(name($0))") }
         }
@@ -26,6 +26,11 @@ package enum CommandSuggestion {
         let positive = arguments[..<end].map { $0.isNegativeNumber ? String($0.dropFirst()) : $0 } + arguments[end...]
         guard (try? root.parseAsRoot(positive)) != nil else { return nil }
         return "'\(number)' was taken for an option. Write --option=\(number), or end the options: … -- \(number)"
+    }
+
+    /// Returns the subcommand that has this name or alias.
+    package static func subcommand(_ word: String, of parent: any ParsableCommand.Type) -> (any ParsableCommand.Type)? {
+        parent.configuration.subcommands.first { name($0) == word || $0.configuration.aliases.contains(word) }
     }
 
     /// The name of which `word` is most likely a misspelling.

@@ -22,12 +22,12 @@ package struct NamespaceCommand: ParsableCommand {
 
     struct Details: ParsableArguments {
         @Option(help: "What the namespace is for.") var description: String = ""
-        @Option(help: "The address of its owner.") var email: String = ""
+        @Option(help: "The email address of its owner.") var email: String = ""
         @Option(help: "KEY=VALUE, stored with the namespace. May be repeated.") var data: [String] = []
         @Option(
             help: ArgumentHelp(
                 "Export ended workflows to cold storage before retention deletes them: on, off, or a --cold-storage of the nodes.",
-                valueName: "place"))
+                valueName: "location"))
         var export: String?
 
         var archival: Temporal.ArchivalState { export.map { $0 == "off" ? .disabled : .enabled } ?? .unspecified }
@@ -48,11 +48,11 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct Create: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Register a namespace.")
+        static let configuration = CommandConfiguration(commandName: "create", abstract: "Register a namespace.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
-        @Option(help: "How long ended runs stay: 30d, 12h or forever, for example.", transform: TimeSpan.argument)
+        @Option(help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
         var retention = TimeSpan.forever
         @OptionGroup var details: Details
         @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
@@ -73,7 +73,7 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Show a namespace with its usage and limits.")
+        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show a namespace with its usage and limits.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
@@ -92,7 +92,7 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "List the namespaces.")
+        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the namespaces.")
 
         @OptionGroup var options: ClientOptions
 
@@ -109,14 +109,14 @@ package struct NamespaceCommand: ParsableCommand {
 
     struct Update: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Change the retention, the details, the quotas or the limits of a namespace.",
+            commandName: "update", abstract: "Change the retention, the details, the quotas or the limits of a namespace.",
             discussion:
                 "A shorter retention deletes the runs that ended earlier: the command counts them, and asks on a terminal. A longer one brings none back."
         )
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
-        @Option(help: "How long ended runs stay: 30d, 12h or forever, for example.", transform: TimeSpan.argument)
+        @Option(help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
         var retention: TimeSpan?
         @OptionGroup var details: Details
         @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
@@ -178,7 +178,7 @@ package struct NamespaceCommand: ParsableCommand {
 
     struct Deprecate: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Refuse new workflows in a namespace. Those that run continue.")
+            commandName: "deprecate", abstract: "Refuse new workflows in a namespace. Running ones continue.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
@@ -191,7 +191,7 @@ package struct NamespaceCommand: ParsableCommand {
 
     struct Delete: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete a namespace with all its workflows, also the running ones.")
+            commandName: "delete", abstract: "Delete a namespace with all its workflows, including the running ones.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name

@@ -5,37 +5,37 @@ import RaftoralMessages
 package struct LimitCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "limit", abstract: "Limit how many workflows or activities run at once.",
-        discussion: "What exceeds a limit is accepted, and waits in order. Workers need no change.",
+        discussion: "Work over the limit is accepted, and waits in order for a free slot. Workers need no change.",
         subcommands: [Set.self, Remove.self, List.self])
 
     package init() {}
 
     struct Target: ParsableArguments {
-        @Option(help: "The workflows of this type.") var type: String = ""
-        @Option(help: "With --type: for each value of this search attribute.") var per: String = ""
-        @Option(help: "The activities of this task queue.") var queue: String = ""
-        @Flag(help: "With --queue: for each fairness key.") var perKey = false
+        @Option(help: "Limit the workflows of this type.") var type: String = ""
+        @Option(help: "With --type: a separate limit for each value of this search attribute.") var per: String = ""
+        @Option(name: [.long, .customLong("queue")], help: "Limit the activities of this task queue.") var taskQueue: String = ""
+        @Flag(help: "With --task-queue: a separate limit for each fairness key.") var perKey = false
 
         func validate() throws {
-            guard type.isEmpty != queue.isEmpty else { throw ValidationError("Give either --type or --queue.") }
+            guard type.isEmpty != taskQueue.isEmpty else { throw ValidationError("Give either --type or --task-queue.") }
             guard type.isEmpty ? per.isEmpty : !perKey else {
-                throw ValidationError("--per belongs to --type, and --per-key to --queue.")
+                throw ValidationError("--per belongs to --type, and --per-key to --task-queue.")
             }
         }
 
         func limit(count: UInt32 = 0) -> RunningLimit {
-            RunningLimit(type: type, taskQueue: queue, count: count, attribute: per, perKey: perKey)
+            RunningLimit(type: type, taskQueue: taskQueue, count: count, attribute: per, perKey: perKey)
         }
     }
 
     struct Set: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Set or change a limit.",
+            commandName: "set", abstract: "Set or change a limit.",
             discussion: "One import for each customer: raftoral limit set 1 --type Import --per Customer")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
-        @Argument(help: "How many may run at once. 0 lets none begin.") var count: UInt32
+        @Argument(help: "How many may run at once. With 0, nothing new starts.") var count: UInt32
         @OptionGroup var target: Target
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -46,7 +46,7 @@ package struct LimitCommand: ParsableCommand {
     }
 
     struct Remove: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Remove a limit. What waits for it begins.")
+        static let configuration = CommandConfiguration(commandName: "remove", abstract: "Remove a limit. The work that waits for a slot starts.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
@@ -60,7 +60,7 @@ package struct LimitCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "List the limits, with what runs and what waits.")
+        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the limits, with the counts of running and waiting work.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption

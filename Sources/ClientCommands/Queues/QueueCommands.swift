@@ -5,14 +5,14 @@ import RaftoralTemporalMessages
 /// `raftoral queue …`, by the calls of Temporal's API.
 package struct QueueCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "queue", abstract: "Show a task queue, and set its rates and weights.",
-        subcommands: [Describe.self, Configure.self])
+        commandName: "queue", abstract: "List task queues, and set their rate limits and weights.",
+        subcommands: [List.self, Describe.self, Configure.self], aliases: ["task-queue"])
 
     package init() {}
 
     struct Target: ParsableArguments {
         @Argument(help: "The task queue's name.") var name: String
-        @Flag(help: "Its workflow tasks, instead of its activities.") var workflows = false
+        @Flag(help: "Use the queue's workflow tasks instead of its activity tasks.") var workflows = false
         @OptionGroup var scope: NamespaceOption
 
         var type: Temporal.TaskQueueType { workflows ? .workflow : .activity }
@@ -23,13 +23,14 @@ package struct QueueCommand: ParsableCommand {
         let update: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate
 
         init?(argument: String) {
-            guard argument == "none" || Float(argument) != nil else { return nil }
-            update = .init(rateLimit: Float(argument).map { .init(requestsPerSecond: $0) })
+            let rate = try? Spelling.rate(argument)
+            guard Spelling.key(argument) == "none" || rate != nil else { return nil }
+            update = .init(rateLimit: rate.map { .init(requestsPerSecond: $0) })
         }
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Show the backlog, the workers and the settings.")
+        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show the backlog, the workers and the settings.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -39,13 +40,13 @@ package struct QueueCommand: ParsableCommand {
 
     struct Configure: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Set the rates of a queue, and the weights of its keys.")
+            commandName: "configure", abstract: "Set the rate limits of a task queue, and the weights of its fairness keys.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
-        @Option(help: "Activities each second, or none. 0 stops the queue.") var rate: Rate?
-        @Option(help: "The same for each fairness key, multiplied by its weight.") var keyRate: Rate?
-        @Option(help: "KEY=WEIGHT, or KEY=none. May be repeated.") var weight: [String] = []
+        @Option(help: "The maximum number of activities per second, or none. 0 stops the queue.") var rate: Rate?
+        @Option(help: "The rate limit of each fairness key, multiplied by its weight.") var keyRate: Rate?
+        @Option(help: "The weight of a fairness key: KEY=WEIGHT, or KEY=none. May be repeated.") var weight: [String] = []
 
         private var weights: [(key: String, value: Substring)] {
             weight.map { text in

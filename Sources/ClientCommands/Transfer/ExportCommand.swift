@@ -6,7 +6,7 @@ import RaftoralStorage
 import RaftoralTransfer
 
 package struct ExportCommand: ClientCommand {
-    enum Format: String, ExpressibleByArgument { case histories, lines }
+    enum Format: String, Choice { case histories, lines }
 
     package static let configuration = CommandConfiguration(
         commandName: "export", abstract: "Write workflows to JSON files, or move them to another cluster.",
@@ -16,7 +16,7 @@ package struct ExportCommand: ClientCommand {
             """)
     @OptionGroup package var options: ClientOptions
     @OptionGroup var namespace: NamespaceOption
-    @Option(help: "The folder or the file to write, or - for standard output.") var out: String?
+    @Option(help: "The folder or the file to write, or - for standard output.", completion: .file()) var out: String?
     @Option(help: "histories: a folder for replayers. lines: one run a line. (default: lines for - and *.jsonl)")
     var format: Format?
     @Option(name: .shortAndLong, help: "Only the runs that match this filter.") var query = ""

@@ -13,7 +13,7 @@ struct ArchiveCommand: ParsableCommand {
 
     struct Options: ParsableArguments {
         @OptionGroup var location: ArchiveLocation
-        @Option(help: "table or json.") var output: OutputFormat = .table
+        @Option(name: .shortAndLong, help: "The output format.") var output: OutputFormat = .table
         @OptionGroup var file: ConfigOption
 
         /// Runs `body` on a loop of its own, and prints why it has failed.

@@ -6,7 +6,7 @@ import RaftoralClientCommands
 extension ArchiveCommand {
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show the times that can be restored, and how much work that is.",
+            commandName: "list", abstract: "Show the times that can be restored, and how much work that is.",
             discussion: "It reads only a few objects. 'raftoral archive verify' checks all of them.")
         @OptionGroup var options: Options
 

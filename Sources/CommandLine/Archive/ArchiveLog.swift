@@ -9,7 +9,7 @@ import RaftoralNode
 extension ArchiveCommand {
     struct Log: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Print the commands in the archive, to find the entry of a mistake.",
+            commandName: "log", abstract: "Print the commands in the archive, to find the entry of a mistake.",
             discussion: """
                 It also shows commands that the cluster has refused. 'raftoral archive extract --before INDEX' writes the \
                 state before one of them. A time is \(PastTime.forms).

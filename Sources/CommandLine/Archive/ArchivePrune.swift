@@ -6,11 +6,11 @@ import RaftoralClientCommands
 extension ArchiveCommand {
     struct Prune: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Delete what only a restore to an earlier time needs.",
+            commandName: "prune", abstract: "Delete what only a restore to an earlier time needs.",
             discussion: "It may run beside the cluster and its standbys. If it is interrupted, run it again.")
         @OptionGroup var options: Options
         @Option(
-            help: ArgumentHelp("How far back a restore stays possible, such as 7d.", valueName: "time"),
+            help: ArgumentHelp("How far back a restore stays possible, such as 7d.", valueName: "duration"),
             transform: TimeSpan.argument)
         var archiveKeep: TimeSpan
 

@@ -6,7 +6,7 @@ import RaftoralNode
 
 /// The resources of a command that replays an archive.
 struct ReplayOptions: ParsableArguments {
-    @Option(help: "The memory that the replay keeps to, such as 512MiB.", transform: MemorySize.argument)
+    @Option(help: .size("The memory limit of the replay, such as 512MiB."), transform: MemorySize.argument)
     var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
 
     /// - Parameter stateCount: so many states share the memory.

@@ -8,7 +8,7 @@ struct ConfigCommand: ParsableCommand {
 
     struct Check: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "List the mistakes in a node's settings, certificates, access rules and keys.",
+            commandName: "check", abstract: "List the mistakes in a node's settings, certificates, access rules and keys.",
             discussion: """
                 It takes the flags, variables and settings file of 'raftoral serve'. It starts no node, calls no address \
                 and writes nothing. The exit code is 1 if there is a mistake.
@@ -17,7 +17,7 @@ struct ConfigCommand: ParsableCommand {
                   raftoral config check access.txt
                 """)
 
-        @Option(help: "table or json.") var output: OutputFormat = .table
+        @Option(name: .shortAndLong, help: "The output format.") var output: OutputFormat = .table
         @Option(help: ConfigOption.help, completion: .file()) var config: String?
         @Flag(help: "The flags are those of 'raftoral standby'.") var standby = false
         @Argument(parsing: .allUnrecognized, help: "The flags of the node, or the name of one file.")

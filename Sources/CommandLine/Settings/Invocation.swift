@@ -11,7 +11,10 @@ struct Invocation {
         "force", "yes", "move", "finish", "request-id", "retention", "export", "old-cluster-is-down", "held", "undo",
     ]
     /// They may be repeated, and a comma can be part of one value.
-    private static let freeTextFlags: Set = ["cron", "data", "id", "weight"]
+    private static let freeTextFlags: Set = ["cron", "data", "id", "weight", "input", "input-file", "signal-input", "memo"]
+    /// These change only what their command line names. Their settings are those of TLS and `connectionFlags`.
+    private static let editingCommands = [["schedule", "update"], ["activity", "update"], ["activity", "update-options"]]
+    private static let connectionFlags: Set = ["address", "namespace", "output", "timeout", "token-file"]
     /// Of each pair a command takes one. The one that is given as a flag overrides a setting of the other.
     private static let alternatives = [
         ("bootstrap", "peers"), ("bootstrap", "repair-from-peers"), ("in-memory", "data-dir"), ("address", "ip"),
@@ -104,8 +107,7 @@ struct Invocation {
         }
         var (command, depth) = (root, 0)
         for word in given {
-            guard let next = command.configuration.subcommands.first(where: { CommandSuggestion.name($0) == word })
-            else { break }
+            guard let next = CommandSuggestion.subcommand(word, of: command) else { break }
             (command, depth) = (next, depth + 1)
         }
         if command.configuration.subcommands.isEmpty { return (command, depth) }
@@ -161,8 +163,17 @@ struct Invocation {
         command.flag(name).map { options.contains(where: $0.isGiven) } ?? false
     }
 
+    /// Workers and build scripts have variables such as `RAFTORAL_TASK_QUEUE`, which must not change a schedule or a run.
+    private func takes(_ setting: Setting, _ command: CommandDescription) -> Bool {
+        let isConnection = Self.connectionFlags.contains(setting.name) || setting.name.hasPrefix("tls")
+        if isConnection || command.scope != .client { return true }
+        if Self.editingCommands.contains(where: { given.starts(with: $0) }) || isGiven("like", command) { return false }
+        let isForActivities = given.first == "limit" || given.first == "batch"
+        return !["run-id", "build-id"].contains(setting.name) && !(isForActivities && setting.name == "task-queue")
+    }
+
     private mutating func add(_ setting: Setting, to command: CommandDescription) throws(SettingsFailure) {
-        guard let flag = command.flag(setting.name) else { return }
+        guard let flag = command.flag(setting.name), takes(setting, command) else { return }
         let name = flag.name
         let opposite = name.hasPrefix("no-") ? String(name.dropFirst(3)) : "no-" + name
         let others = Self.alternatives.compactMap { $0 == name ? $1 : $1 == name ? $0 : nil }
@@ -179,7 +190,7 @@ struct Invocation {
         if flag.takesValue {
             requireFile(setting, name)
             let items =
-                Self.freeTextFlags.contains(name)
+                Self.freeTextFlags.contains(name) || name == "search-attribute" && command.scope == .client
                 ? setting.values : text.split(separator: ",").map { String($0.trimmed) }
             added += (flag.isRepeating || text.isEmpty ? items : [text]).map { "--\(name)=\($0)" }
         } else if try Setting.isTrue(text, from: setting.source) {

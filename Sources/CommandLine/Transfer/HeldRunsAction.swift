@@ -4,7 +4,7 @@ import RaftoralMessages
 import RaftoralTransfer
 
 /// What `raftoral import --held` does with the runs that an import has left to the operator.
-enum HeldRunsAction: String, CaseIterable, ExpressibleByArgument {
+enum HeldRunsAction: String, Choice {
     case list, release, delete
 
     /// The held runs that `raftoral import --held list` shows. It counts the others.

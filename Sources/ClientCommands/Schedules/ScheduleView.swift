@@ -1,10 +1,11 @@
 import ArgumentParser
 import FoundationEssentials
+import RaftoralBase
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
 /// In the order of their numbers in Temporal's API.
-enum Overlap: String, CaseIterable, ExpressibleByArgument {
+enum Overlap: String, Choice {
     case skip
     case bufferOne = "buffer-one"
     case bufferAll = "buffer-all"
@@ -25,6 +26,8 @@ struct ScheduleView: Encodable {
         var taskQueue, overlap: String
         var running: [String]
         var started, skipped, missed, dropped, waiting: Int64
+        /// The other options that are set, by the names of their flags.
+        var options: [String: String]
     }
 
     var id, type, notes, timeZone: String
@@ -36,6 +39,8 @@ struct ScheduleView: Encodable {
     var details: Details?
 
     var state: String { paused ? "paused" : "active" }
+    /// The API also gives the times of a paused schedule, at which nothing starts.
+    var upcoming: [String] { paused ? [] : next }
 
     init(_ id: String, _ info: Temporal.ScheduleListInfo) {
         let spec = info.spec ?? .init()
@@ -65,7 +70,8 @@ struct ScheduleView: Encodable {
             taskQueue: action?.taskQueue?.name ?? "",
             overlap: Overlap.allCases.first { $0.policy == schedule.policies?.overlapPolicy }?.rawValue ?? "",
             running: info.runningWorkflows.map(\.workflowID), started: info.actionCount, skipped: info.overlapSkipped,
-            missed: info.missedCatchupWindow, dropped: info.bufferDropped, waiting: info.bufferSize)
+            missed: info.missedCatchupWindow, dropped: info.bufferDropped, waiting: info.bufferSize,
+            options: schedule.shownOptions)
     }
 
     var lines: [String] {
@@ -76,8 +82,31 @@ struct ScheduleView: Encodable {
             lines.append(
                 "actions \(details.started) started, \(details.waiting) waiting, \(details.skipped) skipped, "
                     + "\(details.missed) missed, \(details.dropped) dropped")
+            lines += details.options.sorted(by: <).map { "\($0.key) \($0.value)" }
         }
-        return lines + recent.map { "last \($0.time) \($0.workflowID) \($0.status)" } + next.map { "next \($0)" }
+        return lines + recent.map { "last \($0.time) \($0.workflowID) \($0.status)" } + upcoming.map { "next \($0)" }
+    }
+}
+
+extension Temporal.Schedule {
+    fileprivate var shownOptions: [String: String] {
+        let workflow = action?.startWorkflow ?? .init()
+        let durations: [String: Temporal.Duration?] = [
+            "jitter": spec?.jitter, "catch-up-window": policies?.catchupWindow,
+            "execution-timeout": workflow.workflowExecutionTimeout, "run-timeout": workflow.workflowRunTimeout,
+            "task-timeout": workflow.workflowTaskTimeout,
+        ]
+        var options: [String: String] = ["workflow-id": workflow.workflowID]
+        for case (let name, let duration?) in durations where duration.milliseconds > 0 {
+            options[name] = TimeSpan(milliseconds: duration.milliseconds).description
+        }
+        options["start-time"] = spec?.startTime?.text
+        options["end-time"] = spec?.endTime?.text
+        if let state, state.limitedActions { options["remaining-actions"] = "\(state.remainingActions)" }
+        if policies?.pauseOnFailure == true { options["pause-on-failure"] = "true" }
+        let arguments = (try? Temporal.Payloads(decoding: workflow.input))?.payloads ?? []
+        if !arguments.isEmpty { options["input"] = arguments.map { payloadText(Payload($0)) }.joined(separator: ", ") }
+        return options
     }
 }
 

@@ -1,0 +1,127 @@
+import ArgumentParser
+import FoundationEssentials
+import RaftoralEngine
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+extension ScheduleCommand {
+    struct Create: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "create", abstract: "Create a schedule.",
+            discussion: """
+                Without --cron or --every, it starts a run only when it is triggered.
+                  raftoral schedule create report --type Report --task-queue jobs --every 12h
+                """)
+
+        @OptionGroup var options: ClientOptions
+        @Option(help: "The type of the workflow to start.") var type: String
+        @Option(help: "The task queue of a Temporal workflow. Leave it out for a Swift workflow.") var taskQueue:
+            String?
+        @OptionGroup var input: InputOptions
+        @OptionGroup var times: ScheduleOptions
+        @Flag(help: "Create the schedule paused.") var paused = false
+        @OptionGroup(title: "Options of each run") var workflow: ScheduledWorkflowOptions
+        @OptionGroup var target: Target
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            var action = Temporal.NewWorkflowExecutionInfo(
+                workflowID: target.id, workflowType: .init(name: type),
+                taskQueue: .init(name: taskQueue ?? Execution.functionQueue, kind: .normal))
+            if input.isGiven { action.input = try input.payloads() }
+            try await workflow.apply(to: &action, in: target.scope, client)
+            var schedule = Temporal.Schedule(action: .init(startWorkflow: action), state: .init(paused: paused))
+            try times.apply(to: &schedule)
+            try await client.write(
+                Temporal.CreateScheduleRequest(
+                    namespace: target.scope.namespace, scheduleID: target.id, schedule: schedule,
+                    requestID: UUID().uuidString))
+            try await client.confirm(target, "is created")
+        }
+    }
+
+    struct Update: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "update", abstract: "Change a schedule. Everything that you do not name stays as it is.",
+            discussion: """
+                --cron and --every replace all calendars and intervals. --memo and --search-attribute keep the other keys.
+                  raftoral schedule update report --cron '30 6 * * *' --clear end-time
+                """)
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var times: ScheduleOptions
+        @Option(help: "The type of the workflow to start.") var type: String?
+        @Option(help: "The task queue of the workflow.") var taskQueue: String?
+        @OptionGroup var input: InputOptions
+        @Option(
+            help: ArgumentHelp("Remove a setting before the other flags apply. May be repeated.", valueName: "name"))
+        var clear: [SchedulePart] = []
+        @OptionGroup(title: "Options of each run") var workflow: ScheduledWorkflowOptions
+        @OptionGroup var target: Target
+
+        func validate() throws {
+            if times.isGiven || input.isGiven || workflow.isGiven || type != nil || taskQueue != nil || !clear.isEmpty {
+                return
+            }
+            throw ValidationError("Give what to change, such as --cron, --every, --input or --clear.")
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            // Standard input may take long, and the schedule must be fresh when it is written back.
+            let arguments: [UInt8]? = input.isGiven ? try input.payloads() : nil
+            let read = try await client.call(
+                Temporal.DescribeScheduleRequest(namespace: target.scope.namespace, scheduleID: target.id))
+            var schedule = read.schedule ?? .init()
+            for part in clear { part.remove(from: &schedule) }
+            try times.apply(to: &schedule)
+            var action = schedule.action?.startWorkflow ?? .init()
+            if let type { action.workflowType = .init(name: type) }
+            if let taskQueue { action.taskQueue = .init(name: taskQueue, kind: .normal) }
+            if let arguments { action.input = arguments }
+            try await workflow.apply(to: &action, in: target.scope, client)
+            schedule.action = .init(startWorkflow: action)
+            // The token keeps this update from undoing one that came between the read and the write.
+            try await client.write(
+                Temporal.UpdateScheduleRequest(
+                    namespace: target.scope.namespace, scheduleID: target.id, schedule: schedule,
+                    conflictToken: read.conflictToken, requestID: UUID().uuidString))
+            try await client.confirm(target, "is updated")
+        }
+    }
+}
+
+/// A setting that `schedule update --clear` removes.
+enum SchedulePart: String, Choice {
+    case times, input, jitter, notes, memo
+    case timeZone = "time-zone"
+    case startTime = "start-time"
+    case endTime = "end-time"
+    case catchUpWindow = "catch-up-window"
+    case remainingActions = "remaining-actions"
+    case executionTimeout = "execution-timeout"
+    case runTimeout = "run-timeout"
+    case taskTimeout = "task-timeout"
+    case searchAttribute = "search-attribute"
+
+    func remove(from schedule: inout Temporal.Schedule) {
+        switch self {
+        case .times:
+            schedule.spec?.structuredCalendar = []
+            schedule.spec?.interval = []
+        case .timeZone: schedule.spec?.timezoneName = ""
+        case .jitter: schedule.spec?.jitter = nil
+        case .startTime: schedule.spec?.startTime = nil
+        case .endTime: schedule.spec?.endTime = nil
+        case .catchUpWindow: schedule.policies?.catchupWindow = nil
+        case .notes: schedule.state?.notes = ""
+        case .remainingActions:
+            schedule.state?.limitedActions = false
+            schedule.state?.remainingActions = 0
+        case .input: schedule.action?.startWorkflow?.input = []
+        case .memo: schedule.action?.startWorkflow?.memo = nil
+        case .searchAttribute: schedule.action?.startWorkflow?.searchAttributes = nil
+        case .executionTimeout: schedule.action?.startWorkflow?.workflowExecutionTimeout = nil
+        case .runTimeout: schedule.action?.startWorkflow?.workflowRunTimeout = nil
+        case .taskTimeout: schedule.action?.startWorkflow?.workflowTaskTimeout = nil
+        }
+    }
+}

@@ -1,0 +1,68 @@
+import ArgumentParser
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+/// The flags of `schedule create` and `schedule update` that say when a schedule starts workflows.
+struct ScheduleOptions: ParsableArguments {
+    @Option(help: "A cron expression, such as '0 6 * * MON'. May be repeated.") var cron: [String] = []
+    @Option(
+        name: [.long, .customLong("interval")],
+        help: .duration("An interval, such as 12h. 1h/15m is 15 minutes past every hour. May be repeated."),
+        transform: ScheduleOptions.interval)
+    var every: [Temporal.IntervalSpec] = []
+    @Option(help: "The time zone of the cron expressions, such as Europe/Berlin. A new schedule uses UTC.")
+    var timeZone: String?
+    @Option(help: .duration("Delay each run by a random time up to this."), transform: TimeSpan.precise)
+    var jitter: TimeSpan?
+    @Option(help: .time("Start no run before this time."), transform: Temporal.Timestamp.argument)
+    var startTime: Temporal.Timestamp?
+    @Option(help: .time("Start no run after this time."), transform: Temporal.Timestamp.argument)
+    var endTime: Temporal.Timestamp?
+    @Option(help: ArgumentHelp("Stop after this many more runs. Triggers and backfills do not count.", valueName: "n"))
+    var remainingActions: UInt32?
+    @Option(help: "What to do if the previous run is still open. A new schedule skips.") var overlap: Overlap?
+    @Option(
+        help: .duration("Drop runs that an outage delays by more than this. A new schedule has 365d."),
+        transform: TimeSpan.argument)
+    var catchUpWindow: TimeSpan?
+    @Flag(inversion: .prefixedNo, help: "Pause the schedule when a run fails or times out.") var pauseOnFailure: Bool?
+    @Option(help: "A note that is shown with the schedule.") var notes: String?
+
+    private var hasTimes: Bool { !cron.isEmpty || !every.isEmpty }
+
+    var isGiven: Bool {
+        let values: [Any?] = [
+            timeZone, jitter, startTime, endTime, remainingActions, overlap, catchUpWindow, pauseOnFailure, notes,
+        ]
+        return hasTimes || values.contains { $0 != nil }
+    }
+
+    /// Changes only what is given.
+    func apply(to schedule: inout Temporal.Schedule) throws(ClientFailure) {
+        var spec = schedule.spec ?? .init()
+        if hasTimes { (spec.structuredCalendar, spec.cronString, spec.interval) = ([], cron, every) }
+        if let timeZone { spec.timezoneName = timeZone }
+        if let jitter { spec.jitter = jitter.duration }
+        if let startTime { spec.startTime = startTime }
+        if let endTime { spec.endTime = endTime }
+        if startTime != nil || endTime != nil, let start = spec.startTime, let end = spec.endTime,
+            end.seconds < start.seconds
+        {
+            throw ClientFailure("the schedule would end before it starts: change --start-time or --end-time")
+        }
+        var policies = schedule.policies ?? .init()
+        if let overlap { policies.overlapPolicy = overlap.policy }
+        if let catchUpWindow { policies.catchupWindow = catchUpWindow.duration }
+        if let pauseOnFailure { policies.pauseOnFailure = pauseOnFailure }
+        var state = schedule.state ?? .init()
+        if let notes { state.notes = notes }
+        if let remainingActions { (state.limitedActions, state.remainingActions) = (true, Int64(remainingActions)) }
+        (schedule.spec, schedule.policies, schedule.state) = (spec, policies, state)
+    }
+
+    private static func interval(_ text: String) throws -> Temporal.IntervalSpec {
+        let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
+        let offset = try parts.dropFirst().first.map(TimeSpan.precise)
+        return Temporal.IntervalSpec(interval: try TimeSpan.argument(parts[0]).duration, phase: offset?.duration)
+    }
+}

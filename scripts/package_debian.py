@@ -32,11 +32,6 @@ COPIES = {
     "DEBIAN/prerm": "deploy/debian/prerm.sh",
     "DEBIAN/postrm": "deploy/debian/postrm.sh",
 }
-COMPLETIONS = {
-    "bash": "usr/share/bash-completion/completions/raftoral",
-    "zsh": "usr/share/zsh/vendor-completions/_raftoral",
-    "fish": "usr/share/fish/vendor_completions.d/raftoral.fish",
-}
 COPYRIGHT = """\
 Copyright (C) {year} The Raftoral authors
 
@@ -81,7 +76,7 @@ def contents(program: Program, version: str) -> dict[str, bytes]:
     """By path. Those that end in .gz are not compressed yet."""
     date = formatdate(program.time).replace("-0000", "+0000")
     parts = ["the Swift runtime, Dispatch and Foundation", *SWIFT_PACKAGES, *sources(program)]
-    texts = {path: output(program.path, "--generate-completion-script", shell) for shell, path in COMPLETIONS.items()} | {
+    texts = {f"usr/{path}": text for path, text in program.completions("vendor-completions").items()} | {
         "usr/share/man/man1/raftoral.1.gz": manual_page(program),
         f"{DOC}/copyright": COPYRIGHT.format(year=date.split()[3], parts="\n".join(f"  {part}" for part in parts)),
         f"{DOC}/third-party-licenses.gz": program.licenses,
@@ -89,8 +84,6 @@ def contents(program: Program, version: str) -> dict[str, bytes]:
         f"{DOC}/changelog.gz": f"raftoral ({version}) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- {maintainer()}  {date}\n",
         "DEBIAN/conffiles": f"/{CONFIGURATION}\n",
     }
-    # It is loaded, not run.
-    texts[COMPLETIONS["bash"]] = texts[COMPLETIONS["bash"]].removeprefix("#!/bin/bash\n")
     copies = {path: ROOT / source for path, source in COPIES.items()}
     copies |= {f"{DOC}/{page.relative_to(ROOT)}": page for page in (ROOT / "docs").rglob("*") if page.is_file()}
     places = {file: path for path, file in copies.items()} | {ROOT / "CHANGELOG.md": f"{DOC}/NEWS.gz"}

@@ -66,7 +66,8 @@ def entries(arguments: list[Argument]) -> Iterator[str]:
         default = argument.get("defaultValue") if value else None
         yield ".TP"
         yield rf"\fB{escaped(names)}\fR{' ' if names and value else ''}\fI{escaped(value)}\fR"
-        yield escaped(argument.get("abstract", "") + (f" Default: {default}." if default else ""))
+        choices = f" One of: {', '.join(argument['allValues'])}." if argument.get("allValues") else ""
+        yield escaped(argument.get("abstract", "") + choices + (f" Default: {default}." if default else ""))
 
 
 def lines(program: Program) -> Iterator[str]:

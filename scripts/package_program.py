@@ -36,6 +36,16 @@ class Program:
         needed = re.findall(r"\(NEEDED\).*\[(.*)\]", output("readelf", "--dynamic", self.path))
         return [name for name in needed if not RUNTIMES.match(name)]
 
+    def completions(self, zsh_folder: str) -> dict[str, str]:
+        """The scripts by their paths below the prefix of an installation. Debian has its own folder for zsh."""
+        paths = {
+            "bash": "share/bash-completion/completions/raftoral",
+            "zsh": f"share/zsh/{zsh_folder}/_raftoral",
+            "fish": "share/fish/vendor_completions.d/raftoral.fish",
+        }
+        # The shell loads these files and does not run them.
+        return {path: output(self.path, "completion", shell).removeprefix("#!/bin/bash\n") for shell, path in paths.items()}
+
     def newest_symbols(self, prefix: str) -> int:
         """For `GLIBC_2.`: the highest N of the versions `GLIBC_2.N` that it needs."""
         needs = output("readelf", "--version-info", self.path).partition("Version needs")[2]

@@ -41,6 +41,7 @@ def build_wheel(program: Program, folder: Path) -> Path:
         "raftoral/__init__.py": (ROOT / "deploy/wheel/raftoral.py").read_bytes(),
         "raftoral/py.typed": b"",
         script: program.path.read_bytes(),
+        **{f"raftoral-{version}.data/data/{path}": text.encode() for path, text in program.completions("site-functions").items()},
         f"{info}/licenses/LICENSE": (ROOT / "LICENSE").read_bytes(),
         f"{info}/licenses/THIRD-PARTY": program.licenses.encode(),
         f"{info}/METADATA": metadata.encode(),

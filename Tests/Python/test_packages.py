@@ -83,6 +83,8 @@ def test_the_wheel_runs_the_example_and_a_test_environment(packages, tmp_path):
     output(sys.executable, "-m", "venv", "--without-pip", tmp_path / "empty")
     python = tmp_path / "empty/bin/python"
     output(sys.executable, "-m", "pip", "--python", python, "install", "--no-index", wheel)
+    for file in ("bash-completion/completions/raftoral", "zsh/site-functions/_raftoral", "fish/vendor_completions.d/raftoral.fish"):
+        assert "tls-server-name" in (tmp_path / "empty/share" / file).read_text()
     environment = os.environ | {"PATH": f"{python.parent}:{os.environ['PATH']}"}
     example = [REPOSITORY / "scripts/try-example.sh", sys.executable, REPOSITORY / "Examples/Python/hello.py"]
     assert output(*example, free_port(count=3), cwd=tmp_path, env=environment).endswith("started\nHello, Ada!\n")

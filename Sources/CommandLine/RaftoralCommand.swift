@@ -44,7 +44,7 @@ struct RaftoralCommand: ParsableCommand {
             let hint = CommandSuggestion.hint(for: invocation.arguments, of: self)
             let isMistake = exitCode(for: error) == .validationFailure
             let hints = hint.map { [$0] } ?? (isMistake ? invocation.sources(about: message(for: error)) : [])
-            guard !hints.isEmpty else { exit(withError: error) }
+            guard !hints.isEmpty else { finish(error) }
             Console.error(([fullMessage(for: error)] + hints).joined(separator: "\n  • "))
             exit(withError: exitCode(for: error))
         }
@@ -56,17 +56,26 @@ struct RaftoralCommand: ParsableCommand {
         if [.notFound, .unavailable, .notAllowed].contains(code), invocation.logFormat == .text {
             for line in invocation.sources(about: "") { Console.error("  • \(line)") }
         }
-        exit(withError: error)
+        finish(error)
+    }
+
+    /// The parser delivers help as an error.
+    private static func finish(_ error: any Error) -> Never {
+        guard exitCode(for: error) == .success else { exit(withError: error) }
+        let text = fullMessage(for: error)
+        if !text.isEmpty { Console.out(HelpLayout.arranged(text)) }
+        exit(withError: nil)
     }
 
     static let configuration = CommandConfiguration(
         commandName: "raftoral",
         abstract: "Durable workflows that survive the loss of machines, in one program.",
         discussion: """
-            A node for development, for workers and clients of Temporal's SDKs at 127.0.0.1:7233:
+            Run a development server for Temporal's SDKs, and see what is stuck:
               raftoral dev
+              raftoral status
 
-            The first node of a cluster, another one, and a workflow on them:
+            Start a cluster of two nodes, and run a sample workflow:
               raftoral --address 127.0.0.1:5001 --bootstrap
               raftoral --address 127.0.0.1:5002 --peers 127.0.0.1:5001
               raftoral workflow start --type fibonacci --input '{"n":30}' --wait
@@ -83,27 +92,36 @@ struct RaftoralCommand: ParsableCommand {
             The environment sets flags, too: RAFTORAL_DATA_DIR is --data-dir.
             """,
         version: Version.text,
-        subcommands: [
-            ServeCommand.self, WorkflowCommand.self, StatusCommand.self, ScheduleCommand.self, BatchCommand.self,
-            ActivityCommand.self, QueueCommand.self, DeploymentCommand.self,
-            EndpointCommand.self, OperationCommand.self, WebhookCommand.self,
-            ExportCommand.self, LoginCommand.self, LogoutCommand.self, ConfigCommand.self, ImportCommand.self,
-            LimitCommand.self, NamespaceCommand.self, VariableCommand.self, ClusterCommand.self, LogCommand.self,
-            BackupCommand.self, RestoreCommand.self, DevCommand.self, ServerCommand.self, TokenCommand.self,
-            UICommand.self, ArchiveCommand.self,
-            StandbyCommand.self, TestServerCommand.self,
+        groupedSubcommands: [
+            CommandGroup(name: "Workflow", subcommands: [
+                StatusCommand.self, WorkflowCommand.self, ActivityCommand.self, ScheduleCommand.self, BatchCommand.self,
+                OperationCommand.self, WebhookCommand.self, VariableCommand.self, UICommand.self,
+            ]),
+            CommandGroup(name: "Worker and namespace", subcommands: [
+                QueueCommand.self, WorkerCommand.self, DeploymentCommand.self, LimitCommand.self, NamespaceCommand.self,
+                SearchAttributeCommand.self, EndpointCommand.self,
+            ]),
+            CommandGroup(name: "Server", subcommands: [
+                DevCommand.self, ServerCommand.self, TestServerCommand.self, ServeCommand.self, ClusterCommand.self,
+                ConfigCommand.self, LogCommand.self,
+            ]),
+            CommandGroup(name: "Backup and migration", subcommands: [
+                BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, StandbyCommand.self, ImportCommand.self,
+                ExportCommand.self,
+            ]),
+            CommandGroup(name: "Setup", subcommands: [LoginCommand.self, LogoutCommand.self, TokenCommand.self, CompletionCommand.self]),
         ],
         defaultSubcommand: ServeCommand.self)
 }
 
 struct WorkflowCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "workflow", abstract: "Start workflows and look at them.",
+        commandName: "workflow", abstract: "Start, inspect and repair workflows.",
         subcommands: WorkflowCommands.all + [ReplayCheck.self])
 }
 
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "cluster", abstract: "Show the cluster and change it.",
+        commandName: "cluster", abstract: "Inspect the cluster, and change its members.",
         subcommands: ClusterCommands.all + [Recover.self])
 }

@@ -38,10 +38,10 @@ def helped(text: str) -> dict[str, str]:
     """The flags that the program's help lists, each with its default."""
     flags = {}
     options = re.sub(r"\n {20,}", " ", text.partition("USAGE:")[2])
-    for names, rest in re.findall(r"^  (-[\w-]+(?:, -[\w-]+)*)(.*)$", options, re.MULTILINE):
-        default = re.search(r"\(default:\s+([^;)]+)", rest)
-        for name in names.split(", "):
-            assert name not in flags or name == "--version", f"{name} is declared twice"
+    for names, rest in re.findall(r"^  (-[\w-]+(?:(?:, |/)-[\w-]+)*)(.*)$", options, re.MULTILINE):
+        default = re.search(r"[( ]default:\s+([^;)]+)", rest)
+        for name in re.split(", |/", names):
+            assert name not in flags, f"{name} is declared twice"
             flags[name] = default[1].strip() if default else flags.get(name, "")
     return flags
 
@@ -49,7 +49,7 @@ def helped(text: str) -> dict[str, str]:
 def commands(help_of, path: tuple[str, ...] = ()) -> dict[tuple[str, ...], dict[str, str]]:
     """Every command without subcommands, with its flags."""
     out = help_of(path)
-    subcommands = re.findall(r"^  ([a-z][a-z-]*) ", out.partition("SUBCOMMANDS:")[2], re.MULTILINE)
+    subcommands = re.findall(r"^  ([a-z][a-z-]*)[ ,]", out.partition("SUBCOMMANDS:")[2], re.MULTILINE)
     if not subcommands:
         return {path: helped(out)}
     return {command: flags for name in subcommands for command, flags in commands(help_of, (*path, name)).items()}
@@ -69,8 +69,7 @@ def test_the_page_has_each_flag_of_each_command(help_of):
             shown = documented(COMMON) | shown
         if command[0] == "archive":
             shown = documented("Flags of all archive commands") | shown
-        # Every command has these two. Only a start of a workflow has a --version with a default.
-        expected = {flag: default for flag, default in flags.items() if flag not in ("-h", "--help", "--version") or default}
+        expected = {flag: default for flag, default in flags.items() if flag not in ("-h", "--help")}
         assert shown.keys() == expected.keys(), command
         for flag, default in expected.items():
             assert default in shown[flag], f"{command}: the default of {flag} is {default}"

@@ -1,6 +1,6 @@
 // Turns the events of a history into steps: one for each activity, timer, child or message.
 import { duration, moment, span, words } from "./format.js";
-import { fieldsText, payloadValue } from "./payloads.js";
+import { causes, fieldsText, payloadValue } from "./payloads.js";
 
 /** A Swift workflow names its timers `POSITION-EPOCH/KEY` (Sources/Engine/SwiftRuns/FunctionEvents.swift). */
 const SWIFT_TIMER = /^(within\/)?\d+-\d+\/(.+)$/s;
@@ -15,6 +15,22 @@ const END = new RegExp(`_(${Object.keys(ENDS).join("|")})$`);
 export function attributesOf(event) {
   for (const key in event) if (key.endsWith("EventAttributes")) return Reflect.get(event, key);
   return {};
+}
+
+/**
+ * The failure that the user's code raised, as in the overview: neither the SDK's wrappers around it, nor its own causes.
+ * @param {Failure | undefined} failure
+ */
+export const mainFailure = (failure) => causes(failure).find((found) => !found.cause ||
+  !(found.activityFailureInfo ?? found.childWorkflowExecutionFailureInfo ?? found.nexusOperationExecutionFailureInfo));
+
+/**
+ * A summary or details, which SDKs send as a JSON string.
+ * @param {Payload | undefined} payload
+ */
+export function metadataText(payload) {
+  const value = payload && payloadValue(payload);
+  return typeof value === "string" ? value : "";
 }
 
 /**
@@ -51,14 +67,14 @@ function begin(type, a, before) {
       return { kind: "start", name: "started", input: a.input };
     case "ACTIVITY_TASK_SCHEDULED":
       return { kind: "activity", tone: "open", name: a.activityType?.name, input: a.input, activityId: a.activityId,
-        queue: a.taskQueue?.name };
+        queue: a.taskQueue?.name, options: a };
     case "TIMER_STARTED": {
       const [, isLimit, key] = SWIFT_TIMER.exec(a.timerId ?? "") ?? [];
       const length = span(a.startToFireTimeout);
       return { kind: "timer", tone: "open", name: isLimit ? `time limit of ${key}` : (key ?? "timer"), length, note: duration(length) };
     }
     case "START_CHILD_WORKFLOW_EXECUTION_INITIATED":
-      return { kind: "child", tone: "open", name: a.workflowType?.name, input: a.input, queue: a.taskQueue?.name };
+      return { kind: "child", tone: "open", name: a.workflowType?.name, input: a.input, queue: a.taskQueue?.name, childId: a.workflowId };
     case "NEXUS_OPERATION_SCHEDULED":
       return { kind: "operation", tone: "open", name: `${a.service}/${a.operation}`, input: asList(a.input), note: `at ${a.endpoint}` };
     case "SIGNAL_EXTERNAL_WORKFLOW_EXECUTION_INITIATED":
@@ -104,6 +120,8 @@ export class History {
     this.events = [];
     /** @type {Step[]} */
     this.steps = [];
+    /** @type {Map<number, Step>} */
+    this.stepsByEvent = new Map();
     /**
      * The ids of the events that complete workflow tasks.
      * @type {number[]}
@@ -132,6 +150,7 @@ export class History {
       const key = updateId ? `update ${updateId}` : (a.scheduledEventId ?? a.initiatedEventId ?? a.startedEventId);
       const known = this.open.get(key);
       if (known) {
+        this.stepsByEvent.set(id, known);
         // The answer to a cancellation does not end an operation.
         if (type.includes("_CANCEL_REQUEST_")) continue;
         if (known.kind === "operation") known.execution ??= event.links?.[0].workflowEvent;
@@ -140,16 +159,17 @@ export class History {
       }
       const begun = begin(type, a, before);
       if (!begun) continue;
-      const summary = event.userMetadata && payloadValue(event.userMetadata.summary);
-      const name = (begun.kind === "timer" && typeof summary === "string" && summary) || begun.name || "";
+      const summary = metadataText(event.userMetadata?.summary);
+      const name = (begun.kind === "timer" && summary) || begun.name || "";
       /** @type {Step} */
       const step = { id, kind: "", tone: "note", start: this.time, ...begun, name, taskEventId: Number(a.workflowTaskCompletedEventId) };
-      if (typeof summary === "string" && summary !== name) step.note = summary;
+      if (summary !== name && step.kind !== "start") step.summary = event.userMetadata?.summary;
       // The other steps, and accepted updates, have the name of a worker.
       if (/^(start|signal|request)$/.test(step.kind) || type.endsWith("_TERMINATED")) step.principal = event.principal;
       // "item-1" and "item-2" repeat one step.
       step.pattern = `${step.kind} ${name.replace(/\d+/g, "#")}`;
       this.steps.push(step);
+      this.stepsByEvent.set(id, step);
       if (step.tone === "open") this.open.set(updateId ? key : event.eventId, step);
       else step.end = this.time;
       if (step.kind === "end") this.close(step);
@@ -158,7 +178,7 @@ export class History {
 
   /** @param {Step} step @param {string} type @param {Attributes} a @param {number} id @returns {boolean} it has ended */
   advance(step, type, a, id) {
-    step.execution = a.workflowExecution ?? step.execution;
+    if (a.workflowExecution) step.execution = { ...a.workflowExecution, namespace: a.namespace };
     if (type.endsWith("_STARTED")) {
       Object.assign(step, { began: this.time, attempt: a.attempt, worker: a.identity, lastFailure: a.lastFailure });
     }

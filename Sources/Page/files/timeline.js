@@ -1,44 +1,40 @@
 // The steps of a run as rows with bars. Only the first and last rows of a long list exist.
+import { optionFacts } from "./activity-options.js";
+import { axis, grid } from "./axis.js";
 import { h } from "./dom.js";
-import { clip, count, duration, moment, now, plural } from "./format.js";
-import { button, code, facts, failure, id, muted, payloads, state, when } from "./parts.js";
+import { clip, count, duration, moment, now, plural, span } from "./format.js";
+import { button, code, dotted, facts, failure, id, muted, payloads, stamp, state, when } from "./parts.js";
 import { causes, failureText, listText } from "./payloads.js";
-import { fold } from "./steps.js";
+import { fold, mainFailure, metadataText } from "./steps.js";
 import { runHref } from "./visit.js";
 
 const EDGE_ROW_COUNT = 50;
 const FURTHER_ROW_COUNT = 200;
 /** @type {Record<Tone, string>} */
 const TONE_WORDS = { open: "open", done: "done", failed: "failed", stuck: "failing", ended: "ended", message: "received", note: "" };
-
-/**
- * Places times from 0 to 1. Gaps that dwarf all smaller ones together are shortened, so that a timer of a month leaves room
- * for the steps around it.
- * @param {number[]} moments
- */
-function axis(moments) {
-  const times = [...new Set(moments)].sort((a, b) => a - b);
-  const gaps = times.slice(1).map((time, at) => time - times[at]);
-  let widthMax = Infinity;
-  let sum = 0;
-  for (const gap of [...gaps].sort((a, b) => a - b)) {
-    if (sum > 0 && gap > 2000 && gap > 5 * sum) {
-      widthMax = Math.max(100, 2 * sum);
-      break;
-    }
-    sum += gap;
-  }
-  const offsets = [0];
-  gaps.forEach((gap, at) => offsets.push(offsets[at] + Math.min(gap, widthMax)));
-  const total = offsets[gaps.length] || 1;
-  const places = new Map(times.map((time, at) => [time, offsets[at] / total]));
-  const cuts = gaps.flatMap((gap, at) => (gap > widthMax ? [{ gap, at: (offsets[at] + widthMax / 2) / total }] : []));
-  return { place: (/** @type {number} */ time) => places.get(time) ?? 0, cuts, length: times[gaps.length] - times[0] };
-}
+const LEGEND = { queued: "in the queue", work: "running", retries: "earlier attempts", timer: "timer", cut: "long wait, drawn shorter" };
 
 /** @param {Step} step */
-const searchText = (step) => [step.name, step.note, step.execution?.workflowId, listText(step.input), listText(step.result),
-  ...causes(step.failure).map(failureText)].join("\n").toLowerCase();
+const searchText = (step) => [step.name, step.note, metadataText(step.summary), step.childId, step.execution?.workflowId,
+  listText(step.input), listText(step.result), ...causes(step.failure ?? step.lastFailure).map(failureText)].join("\n").toLowerCase();
+
+/** @param {PendingActivity} activity */
+const isRunning = ({ state: found }) => found !== "PENDING_ACTIVITY_STATE_SCHEDULED" && found !== "PENDING_ACTIVITY_STATE_PAUSED";
+
+/**
+ * "attempt 2 of 5", and the timeouts that apply to an open activity.
+ * @param {PendingActivity} activity @returns {Child[]}
+ */
+export function activityLimits(activity) {
+  const { attempt = 1, maximumAttempts, activityOptions, lastStartedTime, expirationTime } = activity;
+  const timeout = span(activityOptions?.startToCloseTimeout);
+  return [
+    `attempt ${count(attempt)} of ${maximumAttempts ? count(maximumAttempts) : "unlimited"}`,
+    timeout > 0 && [`timeout ${duration(timeout)}`,
+      isRunning(activity) && ` (${duration(moment(lastStartedTime) + timeout - now())} left)`],
+    moment(expirationTime) > now() && ["gives up ", when(expirationTime)],
+  ];
+}
 
 /**
  * One step that stands for all of a fold.
@@ -99,16 +95,17 @@ export class Folds {
 function withProgress(step, pending) {
   if (!pending) return step;
   const { attempt = 1, lastFailure, paused } = pending;
-  const isStarted = pending.state !== "PENDING_ACTIVITY_STATE_SCHEDULED" && pending.state !== "PENDING_ACTIVITY_STATE_PAUSED";
+  const isStarted = isRunning(pending);
   return { ...step, pending, attempt, lastFailure, tone: lastFailure && !paused ? "stuck" : "open", worker: pending.lastWorkerIdentity,
+    options: pending.activityOptions ?? step.options, queue: pending.activityOptions?.taskQueue?.name ?? step.queue,
     began: (isStarted && moment(pending.lastStartedTime)) || undefined,
-    note: paused ? "paused" : isStarted ? step.note : `waits for ${attempt > 1 ? "its next attempt" : "a worker"}` };
+    note: paused ? "paused" : isStarted ? step.note : `waiting for ${attempt > 1 ? "its next attempt" : "a worker"}` };
 }
 
 /** @param {Step} step */
 function preview(step) {
   const failed = step.failure ?? (step.tone === "stuck" ? step.lastFailure : undefined);
-  if (failed) return h("span", { class: step.tone }, clip(failureText(causes(failed).at(-1)), 200));
+  if (failed) return h("span", { class: step.tone }, clip(failureText(mainFailure(failed)), 200));
   if (step.length && !step.end) return ["fires ", when(step.start + step.length)];
   const [input, result] = [step.input, step.result].map((list) => clip(listText(list), 120));
   const by = step.principal?.name && muted(`by ${clip(step.principal.name, 40)}${step.note || input ? " · " : ""}`);
@@ -116,34 +113,62 @@ function preview(step) {
   return [by, h("code", input, result && result !== "null" && [input && " ", "→ ", h("span.result", result)])];
 }
 
-/** @param {Step} step @param {(time: number) => number} place @param {number} time now */
-function bar({ kind, tone, start, began, end, attempt = 1, times }, place, time) {
-  /** @param {string} part @param {number} from @param {number} to */
-  const piece = (part, from, to) => h("i", { class: part, "--from": place(from), "--to": place(to) });
+/**
+ * The parts of a step's bar.
+ * @param {Step} step @param {number} time now
+ */
+function pieces({ kind, start, began, end, attempt = 1, times }, time) {
   const last = end ?? time;
   const waited = kind === "activity" && !times ? (began ?? last) : start;
-  return h("span.track", { class: tone }, waited > start && piece(attempt > 1 ? "retries" : "queued", start, waited),
-    (waited < last || waited === start || began !== undefined) &&
-      piece(start === last ? "point" : kind === "timer" ? "timer" : "work", waited, last));
+  const parts = waited > start ? [{ part: attempt > 1 ? "retries" : "queued", from: start, to: waited }] : [];
+  if (waited < last || waited === start || began !== undefined) {
+    parts.push({ part: start === last ? "point" : kind === "timer" ? "timer" : "work", from: waited, to: last });
+  }
+  return parts;
 }
+
+/** @param {Step} step @param {(time: number) => number} position @param {number} time now */
+function line(step, position, time) {
+  const { attempt = 1, times, kind, name, tone, pending, childId } = step;
+  const took = (step.end ?? time) - step.start;
+  const summary = metadataText(step.summary);
+  return [
+    h("span.label", state(tone, h("span.unspoken", TONE_WORDS[tone])), h("span.name", { title: name }, name),
+      times ? h("strong", `×${count(times)}`) : !pending && attempt > 1 && muted(`attempt ${count(attempt)}`),
+      !/^(start|end|task|activity|step)$/.test(kind) && kind !== name && h("span.kind", kind)),
+    h("span.preview", (childId || summary) && h("span.caption.result", childId && h("code", childId, " "), clip(summary, 200)),
+      preview(step), pending && h("span.caption.meta", dotted(...activityLimits(pending)))),
+    h("span.track", { class: tone },
+      pieces(step, time).map(({ part, from, to }) => h("i", { class: part, "--from": position(from), "--to": position(to) }))),
+    h("span.took", took > 0 && duration(took)),
+  ];
+}
+
+/** @param {string[]} parts those that the bars have */
+const legend = (parts) => h("li.legend", { "aria-hidden": "true" }, Object.entries(LEGEND).map(([part, text]) =>
+  parts.includes(part) && h("span", h("span.track", h("i", { class: part })), text)));
 
 /** @param {Step} step */
 function stepFacts(step) {
   const { pending, began, attempt = 1 } = step;
   return facts({
     Workflow: step.execution && id(step.execution.workflowId, runHref(step.execution)),
+    Summary: metadataText(step.summary),
     Input: payloads(step.input),
     Result: payloads(step.result),
     Failure: failure(step.failure),
     "Last failure": !step.failure && failure(step.lastFailure),
     Heartbeat: pending?.lastHeartbeatTime && [when(pending.lastHeartbeatTime), payloads(pending.heartbeatDetails)],
     Note: step.kind === "change" ? code(step.note) : step.note,
-    Attempt: attempt > 1 && count(attempt) + (pending?.maximumAttempts ? ` of ${count(pending.maximumAttempts)}` : ""),
+    Paused: pending?.pauseInfo && dotted(when(pending.pauseInfo.pauseTime), pending.pauseInfo.manual?.reason),
+    "Activity id": step.activityId && h("code", step.activityId),
+    Attempt: attempt > 1 && count(attempt),
+    ...(step.options && optionFacts(step.options)),
     "Task queue": step.queue && [step.queue, began !== undefined && attempt === 1 && muted(`, waited ${duration(began - step.start)}`)],
     Worker: step.worker,
     From: step.caller,
     "Authenticated as": step.principal && [step.principal.name, muted(` (${step.principal.type})`)],
-    Time: [new Date(step.start).toISOString(), muted(`, event ${step.id}`)],
+    Time: [stamp(step.start), muted(`, event ${step.id}`)],
   });
 }
 
@@ -155,10 +180,10 @@ function stepFacts(step) {
 export function timeline(all, folds, { path = "", search = "", pending = [], extras }) {
   const time = now();
   const progress = new Map(pending.map((activity) => [activity.activityId, activity]));
-  const steps = search ? all.filter((step) => searchText(step).includes(search.toLowerCase())) : all;
+  const current = (/** @type {Step} */ step) => (step.end ? step : withProgress(step, progress.get(step.activityId)));
+  const steps = search ? all.filter((step) => searchText(current(step)).includes(search.toLowerCase())) : all;
   /** @param {Step} step @param {boolean} isMember */
-  const entry = (step, isMember) => ({ key: `${path}/${step.id}`, isMember, isFold: false,
-    step: step.end ? step : withProgress(step, progress.get(step.activityId)) });
+  const entry = (step, isMember) => ({ key: `${path}/${step.id}`, isMember, isFold: false, step: current(step) });
   const entries = folds.edges(path, search ? steps.map((step) => ({ period: 1, steps: [step] })) : fold(steps), (folded) => {
     if (folded.steps.length === 1) return [entry(folded.steps[0], false)];
     const key = `${path}/${folded.steps[0].id}+`;
@@ -167,22 +192,17 @@ export function timeline(all, folds, { path = "", search = "", pending = [], ext
       : ["failed", "open"].flatMap((tone) => folded.steps.filter((step) => step.tone === tone).slice(0, 3)).sort((a, b) => a.id - b.id);
     return [{ key, isMember: false, isFold: true, step: summarize(folded) }, ...folds.edges(key, members, (step) => [entry(step, true)])];
   });
-  if (!entries.length) return h("p.muted", search ? "No step has this text." : "Loading…");
-  const shown = entries.flatMap((found) => ("step" in found ? [found.step] : []));
-  const { place, cuts, length } = axis(shown.flatMap(({ start, began, end }) => [start, began ?? start, end ?? time]));
-  return h("ol.steps",
-    h("li.axis", muted(plural(steps.length, "step")), h("span.track", cuts.slice(0, 4).map(({ gap, at }) =>
-      h("span", { "--from": at, title: "This time is shortened." }, `// ${duration(gap)}`))), h("span.took", duration(length))),
+  if (!entries.length) return h("p.muted", search ? "No step contains this text." : "Loading…");
+  const bars = entries.flatMap((found) => ("step" in found ? pieces(found.step, time) : []));
+  const scale = axis([all[0].start, ...bars.flatMap(({ from, to }) => [from, to])]);
+  return h("ol.steps", { "--grid": grid(scale) },
+    h("li.axis", muted(plural(steps.length, "step")), h("span.since", "Time since the start"),
+      h("span.ticks", scale.ticks.map(({ at, text }) => h("span", { "--from": at }, text))), h("span.took", "Duration")),
     entries.map((found) => {
       if (!("step" in found)) return found;
       const { key, step, isMember, isFold } = found;
-      const { attempt = 1, times, kind, name, tone } = step;
-      const took = (step.end ?? time) - step.start;
-      return folds.row(key, [
-        h("span.label", state(tone, h("span.unspoken", TONE_WORDS[tone])), h("span.name", { title: name }, name),
-          times ? h("strong", `×${count(times)}`) : attempt > 1 && muted(`attempt ${count(attempt)}`),
-          !/^(start|end|task|activity|step)$/.test(kind) && kind !== name && h("span.kind", kind)),
-        h("span.preview", preview(step)), bar(step, place, time), h("span.took", took > 0 && duration(took)),
-      ], () => !isFold && [stepFacts(step), extras(step, key)], isMember ? "member" : "");
-    }));
+      return folds.row(key, line(step, scale.position, time), () => !isFold && [stepFacts(step), extras(step, key)],
+        isMember ? "member" : "");
+    }),
+    !path && legend([...bars.map(({ part }) => part), ...scale.cuts.map(() => "cut")]));
 }

@@ -27,8 +27,20 @@ static const uint8_t file_activities_js[] = {
 #embed "files/activities.js"
 };
 
+static const uint8_t file_activity_options_js[] = {
+#embed "files/activity-options.js"
+};
+
 static const uint8_t file_api_js[] = {
 #embed "files/api.js"
+};
+
+static const uint8_t file_axis_js[] = {
+#embed "files/axis.js"
+};
+
+static const uint8_t file_batch_dialog_js[] = {
+#embed "files/batch-dialog.js"
 };
 
 static const uint8_t file_batches_js[] = {
@@ -55,6 +67,10 @@ static const uint8_t file_codec_js[] = {
 #embed "files/codec.js"
 };
 
+static const uint8_t file_deployment_dialogs_js[] = {
+#embed "files/deployment-dialogs.js"
+};
+
 static const uint8_t file_deployments_js[] = {
 #embed "files/deployments.js"
 };
@@ -71,8 +87,16 @@ static const uint8_t file_endpoints_js[] = {
 #embed "files/endpoints.js"
 };
 
+static const uint8_t file_events_js[] = {
+#embed "files/events.js"
+};
+
 static const uint8_t file_filter_help_js[] = {
 #embed "files/filter-help.js"
+};
+
+static const uint8_t file_form_js[] = {
+#embed "files/form.js"
 };
 
 static const uint8_t file_format_js[] = {
@@ -103,6 +127,14 @@ static const uint8_t file_main_js[] = {
 #embed "files/main.js"
 };
 
+static const uint8_t file_missing_run_js[] = {
+#embed "files/missing-run.js"
+};
+
+static const uint8_t file_namespace_js[] = {
+#embed "files/namespace.js"
+};
+
 static const uint8_t file_operations_js[] = {
 #embed "files/operations.js"
 };
@@ -123,12 +155,32 @@ static const uint8_t file_place_js[] = {
 #embed "files/place.js"
 };
 
+static const uint8_t file_problems_js[] = {
+#embed "files/problems.js"
+};
+
 static const uint8_t file_queues_js[] = {
 #embed "files/queues.js"
 };
 
+static const uint8_t file_reset_js[] = {
+#embed "files/reset.js"
+};
+
+static const uint8_t file_run_header_js[] = {
+#embed "files/run-header.js"
+};
+
 static const uint8_t file_run_js[] = {
 #embed "files/run.js"
+};
+
+static const uint8_t file_schedule_dialogs_js[] = {
+#embed "files/schedule-dialogs.js"
+};
+
+static const uint8_t file_schedule_times_js[] = {
+#embed "files/schedule-times.js"
 };
 
 static const uint8_t file_schedules_js[] = {
@@ -143,6 +195,10 @@ static const uint8_t file_sign_in_js[] = {
 #embed "files/sign-in.js"
 };
 
+static const uint8_t file_start_js[] = {
+#embed "files/start.js"
+};
+
 static const uint8_t file_steps_js[] = {
 #embed "files/steps.js"
 };
@@ -153,6 +209,10 @@ static const uint8_t file_timeline_js[] = {
 
 static const uint8_t file_visit_js[] = {
 #embed "files/visit.js"
+};
+
+static const uint8_t file_workflow_options_js[] = {
+#embed "files/workflow-options.js"
 };
 
 static const uint8_t file_workflows_js[] = {
@@ -178,18 +238,24 @@ static const raftoral_page_file files[] = {
     {"index.html", file_index_html, sizeof file_index_html},
     {"actions.js", file_actions_js, sizeof file_actions_js},
     {"activities.js", file_activities_js, sizeof file_activities_js},
+    {"activity-options.js", file_activity_options_js, sizeof file_activity_options_js},
     {"api.js", file_api_js, sizeof file_api_js},
+    {"axis.js", file_axis_js, sizeof file_axis_js},
+    {"batch-dialog.js", file_batch_dialog_js, sizeof file_batch_dialog_js},
     {"batches.js", file_batches_js, sizeof file_batches_js},
     {"bulk.js", file_bulk_js, sizeof file_bulk_js},
     {"cluster.js", file_cluster_js, sizeof file_cluster_js},
     {"codec-calls.js", file_codec_calls_js, sizeof file_codec_calls_js},
     {"codec-notice.js", file_codec_notice_js, sizeof file_codec_notice_js},
     {"codec.js", file_codec_js, sizeof file_codec_js},
+    {"deployment-dialogs.js", file_deployment_dialogs_js, sizeof file_deployment_dialogs_js},
     {"deployments.js", file_deployments_js, sizeof file_deployments_js},
     {"dialog.js", file_dialog_js, sizeof file_dialog_js},
     {"dom.js", file_dom_js, sizeof file_dom_js},
     {"endpoints.js", file_endpoints_js, sizeof file_endpoints_js},
+    {"events.js", file_events_js, sizeof file_events_js},
     {"filter-help.js", file_filter_help_js, sizeof file_filter_help_js},
+    {"form.js", file_form_js, sizeof file_form_js},
     {"format.js", file_format_js, sizeof file_format_js},
     {"frame.js", file_frame_js, sizeof file_frame_js},
     {"list-data.js", file_list_data_js, sizeof file_list_data_js},
@@ -197,19 +263,28 @@ static const raftoral_page_file files[] = {
     {"list-options.js", file_list_options_js, sizeof file_list_options_js},
     {"list-table.js", file_list_table_js, sizeof file_list_table_js},
     {"main.js", file_main_js, sizeof file_main_js},
+    {"missing-run.js", file_missing_run_js, sizeof file_missing_run_js},
+    {"namespace.js", file_namespace_js, sizeof file_namespace_js},
     {"operations.js", file_operations_js, sizeof file_operations_js},
     {"overview.js", file_overview_js, sizeof file_overview_js},
     {"parts.js", file_parts_js, sizeof file_parts_js},
     {"payloads.js", file_payloads_js, sizeof file_payloads_js},
     {"place.js", file_place_js, sizeof file_place_js},
+    {"problems.js", file_problems_js, sizeof file_problems_js},
     {"queues.js", file_queues_js, sizeof file_queues_js},
+    {"reset.js", file_reset_js, sizeof file_reset_js},
+    {"run-header.js", file_run_header_js, sizeof file_run_header_js},
     {"run.js", file_run_js, sizeof file_run_js},
+    {"schedule-dialogs.js", file_schedule_dialogs_js, sizeof file_schedule_dialogs_js},
+    {"schedule-times.js", file_schedule_times_js, sizeof file_schedule_times_js},
     {"schedules.js", file_schedules_js, sizeof file_schedules_js},
     {"session.js", file_session_js, sizeof file_session_js},
     {"sign-in.js", file_sign_in_js, sizeof file_sign_in_js},
+    {"start.js", file_start_js, sizeof file_start_js},
     {"steps.js", file_steps_js, sizeof file_steps_js},
     {"timeline.js", file_timeline_js, sizeof file_timeline_js},
     {"visit.js", file_visit_js, sizeof file_visit_js},
+    {"workflow-options.js", file_workflow_options_js, sizeof file_workflow_options_js},
     {"workflows.js", file_workflows_js, sizeof file_workflows_js},
     {"icon-down.svg", file_icon_down_svg, sizeof file_icon_down_svg},
     {"icon-warning.svg", file_icon_warning_svg, sizeof file_icon_warning_svg},

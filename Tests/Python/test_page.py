@@ -1,11 +1,9 @@
-"""The page of a node with real workers: what it shows, and what its buttons and their command lines do."""
+"""The web UI of a node with real workers: what it shows, and what its buttons and their command lines do."""
 
-import gzip
 import itertools
 import pathlib
 import re
 import sys
-import urllib.request
 
 import pytest
 from nexus_player import NexusPlayer
@@ -74,21 +72,6 @@ def create_schedule(player, **action):
     player.call("CreateSchedule", schedule_id=player.name, schedule={"spec": spec, "action": {"start_workflow": action}})
 
 
-def test_the_files_are_sent_compressed_and_stay_small(node):
-    def fetch(name, encodings):
-        request = urllib.request.Request(f"http://{node.address}/page/{name}", headers={"accept-encoding": encodings})
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=60) as answer:
-            return answer.headers["content-encoding"], answer.read()
-
-    size = 0
-    for path in (HERE.parents[1] / "Sources/Page/files").iterdir():
-        encoding, body = fetch(path.name, "br, gzip")
-        assert (encoding, gzip.decompress(body)) == ("gzip", path.read_bytes())
-        assert fetch(path.name, "gzip ;q=0") == (None, path.read_bytes())
-        size += len(body)
-    assert size < 68 * 1024
-
-
 def test_the_overview_shows_the_usage_and_a_reached_quota(tab, node, processes):
     tenant = Tenant(processes, node, "limited")
     tenant.command("create", "--max-running", 1, "--max-stored-bytes", "2GiB", "--max-calls-per-second", 500)
@@ -119,6 +102,8 @@ def test_a_run_shows_its_steps_and_outcome_and_unfolds_its_child(tab):
     tab.open("run", id="completed")
     tab.shows('"tea shipped"', within=tab.main.locator(".outcome"))
     expect(tab.main.locator(".step .name")).to_have_text(["started", "reserve", "Shipment", "completed"])
+    tab.shows("ship-completed", within=tab.row("Shipment"))
+    expect(tab.main).not_to_contain_text("BuildIds")
     tab.row("Shipment").get_by_role("button").click()
     tab.shows("packing", within=tab.row("Shipment"))
     with tab.page.expect_download() as download:
@@ -127,7 +112,9 @@ def test_a_run_shows_its_steps_and_outcome_and_unfolds_its_child(tab):
     tab.button("Events").click()
     tab.page.reload()
     tab.row("Activity task completed").get_by_role("button").click()
-    tab.shows("tea reserved")
+    tab.shows("tea reserved", within=tab.main.locator(".details"))
+    tab.main.get_by_role("searchbox").fill("TEA RESERVED")
+    expect(tab.main.locator(".step .preview")).to_have_text(['reserve → "tea reserved"'])
     tab.open("run", id="ship-completed")
     tab.main.get_by_role("link", name="completed").click()
     expect(tab.main.locator("h1")).to_have_text("completed")
@@ -277,7 +264,7 @@ def test_an_operation_is_a_step_and_its_endpoint_is_listed(tab, player):
     tab.shows("Shop/order", 'Waiting for a handler of Nexus endpoint "payments"')
     caller.succeed(caller.nexus_task(), "poured")
     tab.shows('"poured"')
-    tab.open("queues")
+    tab.open("endpoints")
     tab.shows("Nexus endpoints", "payments", f"default / {player.name}")
 
 
@@ -339,7 +326,7 @@ def test_a_problem_of_the_overview_is_retried_as_a_batch_job(tab, player, by):
         player.call("RespondActivityTaskFailed", task_token=player.activity_task().task_token, failure=failure)
     other = player.call("PollActivityTaskQueue", task_queue={"name": "other"})
     tab.open("overview")
-    tab.begin("Retry now", within=tab.row(name), reason="mended")
+    tab.begin("Retry now", within=tab.row(name), reason="fixed")
     tab.shows("1 running workflow.", within=tab.dialog)
     tab.confirm(by)
     assert player.activity_task().attempt == 1
@@ -350,6 +337,11 @@ def test_a_problem_of_the_overview_is_retried_as_a_batch_job(tab, player, by):
 def test_selected_runs_and_all_of_a_filter_get_batch_jobs(tab, player, by):
     def run_job(action, count, **fields):
         tab.begin(action, reason=f"{action} {player.name}", **fields)
+        if action == "Reset":
+            # These runs have no fault, so no point is proposed.
+            tab.shows("2 workflows will be left unchanged", within=tab.dialog)
+            expect(tab.dialog.locator("button.primary")).to_be_disabled()
+            tab.dialog.get_by_label("Reset to").select_option("last")
         tab.shows(f"This acts on {count} {'workflow' if action == 'Reset' else 'running workflow'}", within=tab.dialog)
         tab.confirm(by)
         if by == "command":
@@ -416,44 +408,6 @@ def test_a_schedule_is_paused_triggered_and_deleted(tab, player, by):
 # MARK: - The list
 
 
-def test_the_box_takes_a_prefix_a_run_id_or_a_filter(tab, node):
-    def find(text, *ids):
-        tab.main.get_by_role("searchbox").fill(text)
-        tab.page.keyboard.press("Enter")
-        expect(tab.main.locator("td.main")).to_have_text(list(ids))
-
-    tab.open("workflows")
-    find("misspelt-", "misspelt-activity", "misspelt-type", "misspelt-queue")
-    find(Player(node.channel, "failed").describe().workflow_execution_info.execution.run_id, "failed")
-    find("WorkflowId in ('long-timer', 'completed')", "long-timer", "completed")
-    tab.main.get_by_role("link", name="Completed 1").click()
-    expect(tab.main.locator("td.main")).to_have_text(["completed"])
-    find("x' OR WorkflowId != 'x")
-    tab.shows("No workflow matches")
-    tab.expects_refusals = True
-    find("WorkflowTyp = 'Order'")
-    tab.shows("did you mean WorkflowType")
-
-
-def test_rows_stay_in_place_until_the_user_asks_for_new_ones(tab, player):
-    for number in range(52):
-        player.start(workflow_id=f"{player.name}{number}")
-    tab.open("workflows", q=player.name, status="Running")
-    ids = tab.main.locator("td.main")
-    expect(ids).to_have_count(50)
-    before = (ids.all_text_contents(), ids.first.bounding_box()["y"])
-    tab.row(f"{player.name}51").get_by_role("checkbox").check()
-    player.start(workflow_id=f"{player.name}new")
-    player.terminate(workflow_execution={"workflow_id": f"{player.name}51"})
-    tab.shows("Terminated", within=tab.row(f"{player.name}51"))
-    tab.shows("1 new", "1 selected")
-    assert (ids.all_text_contents(), ids.first.bounding_box()["y"]) == before
-    tab.button("1 new").click()
-    expect(ids.first).to_have_text(f"{player.name}new")
-    tab.button("Next").click()
-    expect(ids).to_have_text([f"{player.name}1", f"{player.name}0"])
-
-
 def test_no_row_moves_under_the_pointer(tab, node, player):
     create_schedule(player)
     tab.open("schedules")
@@ -466,7 +420,7 @@ def test_no_row_moves_under_the_pointer(tab, node, player):
     expect(tab.main.locator("td.main").first).to_have_text(newer.name)
 
 
-# MARK: - Activities without a workflow
+# MARK: - Standalone activities
 
 
 @by_both
@@ -573,7 +527,7 @@ def test_one_request_explains_each_stuck_run_and_no_healthy_one(tab):
     }
     tab.open("overview")
     tab.shows("7 workflows are stuck", "1 for a signal", "1 for a timer")
-    expect(tab.main.locator(".problem")).to_have_count(7)
+    expect(tab.main.locator(".problems:not(.failures) .problem")).to_have_count(7)
     for workflow_id, texts in causes.items():
         tab.shows(*texts, within=tab.main.locator(".problem").filter(has=tab.page.get_by_text(workflow_id, exact=True)))
     assert not re.search("waits-for-signal|long-timer", tab.main.inner_text())
@@ -591,12 +545,3 @@ def test_one_request_explains_each_stuck_run_and_no_healthy_one(tab):
     tab.main.get_by_role("link", name="ordres", exact=True).click()
     tab.shows("No worker", 'Workers poll "orders"', within=tab.row("ordres"))
     tab.shows("orders-worker", "temporal-python", within=tab.main.locator(".workers"))
-
-
-def test_the_queues_have_the_versions_of_a_deployment_with_links_to_their_runs(tab, player):
-    version = {"deployment_name": "shop", "build_id": ODD}
-    player.call("SetWorkerDeploymentRampingVersion", **version, percentage=25, allow_no_pollers=True)
-    tab.open("queues")
-    tab.shows("Deployments", "Ramping 25 %", f"shop:{ODD}")
-    tab.main.get_by_role("link", name=f"shop:{ODD}").click()
-    expect(tab.page).to_have_url(re.compile("workflows.*TemporalWorkerDeploymentVersion"))

@@ -2,12 +2,13 @@
 
 interface BulkKind {
   /** Of `raftoral batch start`. */
-  word?: string;
+  word: string;
+  title: string;
   text: string;
   fields?: Field[];
-  isFinal?: boolean;
-  includesEnded?: boolean;
-  operation: (values: Values, activityType?: string) => Requests["StartBatchOperation"];
+  flags?: (values: Values) => Flags;
+  /** A pause has none, because Temporal's API has no such job. */
+  operation?: (values: Values) => Requests["StartBatchOperation"];
 }
 
 /** The run that an action is about. */
@@ -16,6 +17,20 @@ interface Subject {
   steps: Step[];
   resetPoints: number[];
   hasWorker: boolean;
+  /** It has failed or timed out, or its workflow task keeps failing. */
+  hasFault: boolean;
+}
+
+/** What the view of a run knows. */
+interface RunState {
+  subject: Subject;
+  description: Description;
+  info: RunInfo;
+  history: import("../../Sources/Page/files/steps.js").History;
+  /** All events so far are loaded. */
+  isWhole: boolean;
+  wait?: Wait;
+  failure?: Raftoral.RunFailure;
 }
 
 /** Times are Unix milliseconds. */
@@ -44,7 +59,10 @@ interface Step {
   result?: Payloads;
   failure?: Failure;
   lastFailure?: Failure;
+  summary?: Payload;
+  childId?: string;
   activityId?: string;
+  options?: Temporal.activity.ActivityOptions;
   pending?: PendingActivity;
   queue?: string;
   worker?: string;

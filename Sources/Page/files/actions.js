@@ -1,11 +1,11 @@
 // What users do to one workflow.
-import { call, FUNCTION_QUEUE, randomId } from "./api.js";
+import { call } from "./api.js";
 import { command, drawDialog, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
-import { clip, count } from "./format.js";
+import { clip } from "./format.js";
 import { code, facts, failure, payloads } from "./parts.js";
 import { listText, payloadValue, splitArguments, toPayloads } from "./payloads.js";
-import { route, runHref, shared } from "./visit.js";
+import { route } from "./visit.js";
 
 export const identity = "raftoral-page";
 /** @type {Field} */
@@ -13,44 +13,17 @@ export const INPUT = { name: "input", label: "Input", isJSON: true, isOptional: 
 /** @type {Field} */
 export const REASON = { name: "reason", label: "Reason" };
 export const EFFECTS = {
-  cancel: "Its code may undo finished steps before it ends.",
-  terminate: "It ends at once. No step is undone.",
-  retry: "The next attempt begins at once, and attempts are counted from 1 again.",
+  cancel: "is asked to stop. Its code can clean up before it ends.",
+  terminate: "ends immediately. Its code cannot clean up, and no step is undone.",
+  retry: "The next attempt starts immediately, and the count of attempts restarts at 1.",
 };
+const METADATA_QUERY = "__temporal_workflow_metadata";
 
+/** @param {string} word of `raftoral workflow` @param {Execution} run @param {Flags} flags @param {...string} names */
+export const runCommand = (word, { workflowId = "", runId }, flags = {}, ...names) =>
+  command(`raftoral workflow ${word}`, { run: runId, ...flags }, workflowId, ...names);
 /** @param {Execution} run */
-const flagsOf = (run) => ({ "workflow-id": run.workflowId, "run-id": run.runId });
-/** @param {Execution} run */
-const shortId = (run) => clip(run.workflowId ?? "", 80);
-
-/** @param {{type?: string, queue?: string, input?: Payloads}} like */
-export function start(like = {}) {
-  /** @type {string[]} */
-  let queues = [];
-  const listed = call("ListQueues", { namespace: route().namespace });
-  listed.then((answer) => (queues = (answer.queues ?? []).map((queue) => queue.name ?? "")), () => {});
-  const types = () => (shared.overview?.types ?? []).map((type) => type.workflowType ?? "");
-  openAction({
-    title: "Start a workflow",
-    verb: "Start",
-    fields: [
-      { name: "type", label: "Type", value: like.type, suggestions: types },
-      { name: "queue", label: "Task queue", value: like.queue, hint: `${FUNCTION_QUEUE} for Swift workflows`,
-        suggestions: () => [...new Set([...queues, FUNCTION_QUEUE])] },
-      { name: "id", label: "Workflow id", value: randomId(6) },
-      { ...INPUT, value: listText(like.input) },
-    ],
-    command: ({ type, queue, id, input }) =>
-      command("temporal workflow start", { type, "task-queue": queue, "workflow-id": id, input: splitArguments(input) }),
-    async perform({ type, queue, id, input }, requestId) {
-      const { runId } = await send("StartWorkflowExecution", {
-        workflowId: id, workflowType: { name: type }, taskQueue: { name: queue }, input: toPayloads(input), identity, requestId,
-      });
-      location.hash = runHref({ workflowId: id, runId });
-      return "The workflow has started.";
-    },
-  });
-}
+export const shortId = (run) => clip(run.workflowId ?? "", 80);
 
 /**
  * The field for the name of a handler. SDKs tell theirs by a query.
@@ -59,7 +32,8 @@ export function start(like = {}) {
 function handlerField({ run, hasWorker, steps }, kind) {
   let names = steps.filter((step) => step.kind === kind || step.kind === `wait for ${kind}`).map((step) => step.name);
   if (hasWorker) {
-    const request = { namespace: route().namespace, execution: run, query: { queryType: "__temporal_workflow_metadata" } };
+    /** @type {Requests["QueryWorkflow"]} */
+    const request = { namespace: route().namespace, execution: run, query: { queryType: METADATA_QUERY } };
     call("QueryWorkflow", request, { seconds: 5 }).then(({ queryResult }) => {
       /** @type {{name?: string}[]} */
       const handlers = payloadValue(queryResult?.payloads?.[0])?.definition?.[`${kind}Definitions`] ?? [];
@@ -70,9 +44,8 @@ function handlerField({ run, hasWorker, steps }, kind) {
   return { name: "name", label: "Name", suggestions: () => [...new Set(names)].slice(0, 50) };
 }
 
-/** @param {string} words @param {Execution} run @returns {Action["command"]} */
-const messageCommand = (words, run) => ({ name, input }) =>
-  command(`temporal workflow ${words}`, { ...flagsOf(run), name, input: splitArguments(input) });
+/** @param {string} word @param {Execution} run @returns {Action["command"]} */
+const messageCommand = (word, run) => ({ name, input }) => runCommand(word, run, { input: splitArguments(input) }, name || "NAME");
 
 /** @param {Subject} subject */
 export const signal = (subject) => openAction({
@@ -81,9 +54,9 @@ export const signal = (subject) => openAction({
   fields: [handlerField(subject, "signal"), INPUT],
   command: messageCommand("signal", subject.run),
   async perform({ name, input }, requestId) {
-    const request = { workflowExecution: subject.run, signalName: name, input: toPayloads(input), identity, requestId };
-    await send("SignalWorkflowExecution", request);
-    return "The signal is sent.";
+    await send("SignalWorkflowExecution",
+      { workflowExecution: subject.run, signalName: name, input: toPayloads(input), identity, requestId });
+    return "The signal was sent.";
   },
 });
 
@@ -96,7 +69,7 @@ export const query = (subject) => openAction({
   command: messageCommand("query", subject.run),
   async perform({ name, input }) {
     const answer = await send("QueryWorkflow", { execution: subject.run, query: { queryType: name, queryArgs: toPayloads(input) } });
-    if (answer.queryRejected) throw new Error("A paused workflow answers no query.");
+    if (answer.queryRejected) throw new Error("A paused workflow cannot answer queries. Unpause it first.");
     return facts({ Result: payloads(answer.queryResult) || "none" });
   },
 });
@@ -104,13 +77,27 @@ export const query = (subject) => openAction({
 /** @param {Subject} subject */
 export const callStack = ({ run }) => openAction({
   title: `Call stack of ${shortId(run)}`,
-  verb: "Ask again",
+  verb: "Refresh",
   isReading: true,
   isImmediate: true,
-  command: () => command("temporal workflow stack", flagsOf(run)),
+  command: () => runCommand("stack", run),
   async perform() {
     const { queryResult } = await send("QueryWorkflow", { execution: run, query: { queryType: "__stack_trace" } });
     return h("div", code(String(payloadValue(queryResult?.payloads?.[0]) ?? listText(queryResult))));
+  },
+});
+
+/** @param {Subject} subject */
+export const currentDetails = ({ run }) => openAction({
+  title: `Current details of ${shortId(run)}`,
+  verb: "Refresh",
+  isReading: true,
+  isImmediate: true,
+  command: () => runCommand("query", run, {}, METADATA_QUERY),
+  async perform() {
+    const { queryResult } = await send("QueryWorkflow", { execution: run, query: { queryType: METADATA_QUERY } });
+    const metadata = payloadValue(queryResult?.payloads?.[0]);
+    return h("p.prose", metadata ? String(metadata.currentDetails || "The workflow has not set any details.") : listText(queryResult));
   },
 });
 
@@ -119,7 +106,7 @@ export const update = (subject) => openAction({
   title: `Update ${shortId(subject.run)}`,
   verb: "Send update",
   fields: [handlerField(subject, "update"), INPUT],
-  command: messageCommand("update execute", subject.run),
+  command: messageCommand("update", subject.run),
   async perform({ name, input }, updateId) {
     const { outcome } = await send("UpdateWorkflowExecution", {
       workflowExecution: subject.run,
@@ -134,22 +121,23 @@ export const update = (subject) => openAction({
 /** @param {Subject} subject */
 export const cancel = ({ run }) => openAction({
   title: `Cancel ${shortId(run)}`,
-  text: EFFECTS.cancel,
+  text: `The workflow ${EFFECTS.cancel}`,
   verb: "Cancel workflow",
-  command: () => command("temporal workflow cancel", flagsOf(run)),
+  command: () => runCommand("cancel", run),
   async perform(_, requestId) {
     await send("RequestCancelWorkflowExecution", { workflowExecution: run, identity, requestId });
-    return "The workflow is asked to end.";
+    return "Cancellation was requested.";
   },
 });
 
 /** @param {Subject} subject @param {boolean} isPaused */
 export const togglePause = ({ run }, isPaused) => openAction({
   title: `${isPaused ? "Unpause" : "Pause"} ${shortId(run)}`,
-  text: isPaused ? "Workers get its tasks again." : "Workers get no new task of it. Signals and timers are recorded for later.",
+  text: isPaused ? "Workers receive the tasks of this workflow again."
+    : "Workers receive no new tasks of this workflow. It handles signals and timers after you unpause it.",
   verb: isPaused ? "Unpause" : "Pause",
   fields: [REASON],
-  command: ({ reason }) => command(`temporal workflow ${isPaused ? "unpause" : "pause"}`, { ...flagsOf(run), reason }),
+  command: ({ reason }) => runCommand(isPaused ? "unpause" : "pause", run, { reason }),
   async perform({ reason }, requestId) {
     await send(isPaused ? "UnpauseWorkflowExecution" : "PauseWorkflowExecution", { ...run, reason, identity, requestId });
     return isPaused ? "The workflow continues." : "The workflow is paused.";
@@ -159,82 +147,33 @@ export const togglePause = ({ run }, isPaused) => openAction({
 /** @param {Subject} subject */
 export const terminate = ({ run }) => openAction({
   title: `Terminate ${shortId(run)}`,
-  text: EFFECTS.terminate,
+  text: `The workflow ${EFFECTS.terminate}`,
   verb: "Terminate workflow",
   isFinal: true,
   fields: [REASON],
-  command: ({ reason }) => command("temporal workflow terminate", { ...flagsOf(run), reason }),
+  command: ({ reason }) => runCommand("terminate", run, { reason }),
   async perform({ reason }) {
     await send("TerminateWorkflowExecution", { workflowExecution: run, reason, identity });
     return "The workflow is terminated.";
   },
 });
 
-/**
- * "reserve, charge ×3"
- * @param {Step[]} steps
- */
-function tally(steps) {
-  /** @type {Map<string, number>} */
-  const counts = new Map();
-  for (const { name } of steps) counts.set(name, (counts.get(name) ?? 0) + 1);
-  const names = [...counts].slice(0, 12).map(([name, times]) => clip(name, 60) + (times > 1 ? ` ×${count(times)}` : ""));
-  return names.join(", ") + (counts.size > 12 ? `, and ${count(counts.size - 12)} more` : "");
-}
-
-/** @param {Subject} subject @param {number} [chosen] the event that ended a workflow task */
-export function reset({ run, steps, resetPoints }, chosen = resetPoints.at(-1)) {
-  const points = resetPoints.filter((point, at) => at < 20 || at >= resetPoints.length - 50 || point === chosen);
-  const work = steps.filter((step) => /^((local )?activity|child|timer|sent .*)$/.test(step.kind));
-  const choices = points.map((point) => {
-    const next = work.find((step) => step.taskEventId === point);
-    const last = steps.filter((step) => step.id < point).at(-1);
-    const place = next ? `before ${next.name}` : last?.kind === "start" ? "the beginning" : `after ${last?.name}`;
-    return [String(point), `Event ${point}, ${clip(place, 60)}`];
-  });
-  openAction({
-    title: `Reset ${shortId(run)}`,
-    text: "A new run continues from this point. If a run of this workflow is running, it is terminated.",
-    verb: "Reset workflow",
-    isFinal: true,
-    fields: [{ name: "point", label: "Reset to", choices, value: String(chosen) }, REASON],
-    preview(values) {
-      const point = Number(values.point);
-      // An activity that was open at the point has no result in the new run.
-      const isRepeated = (/** @type {Step} */ step) =>
-        step.id > point || (step.kind === "activity" && (step.endEventId ?? Infinity) > point);
-      return h("div.preview", facts({
-        "Runs again": tally(work.filter(isRepeated)) || "nothing",
-        "Is kept": tally(work.filter((step) => !isRepeated(step))),
-        "Arrives again": tally(steps.filter((step) => step.id > point && /^(signal|update)$/.test(step.kind))),
-      }));
-    },
-    command: ({ point, reason }) => command("temporal workflow reset", { ...flagsOf(run), "event-id": point, reason }),
-    async perform({ point, reason }, requestId) {
-      const request = { workflowExecution: run, workflowTaskFinishEventId: point, reason, identity, requestId };
-      const { runId } = await send("ResetWorkflowExecution", request);
-      location.hash = runHref({ ...run, runId });
-      return "This is the new run.";
-    },
-  });
-}
-
-/** @type {Record<string, [keyof Calls, string, string, string]>} */
+/** @type {Record<string, [`${"Reset" | "Pause" | "Unpause"}ActivityExecution`, string, string, string]>} */
 const CONTROLS = {
   "Retry now": ["ResetActivityExecution", "reset", EFFECTS.retry, "The activity is retried."],
   Pause: ["PauseActivityExecution", "pause", "No further attempt begins until you unpause it.", "The activity is paused."],
-  Unpause: ["UnpauseActivityExecution", "unpause", "The next attempt begins at once.", "The activity continues."],
+  Unpause: ["UnpauseActivityExecution", "unpause", "The next attempt starts immediately.", "The activity continues."],
 };
 
 /** @param {string} verb @param {Execution} run @param {PendingActivity} activity */
-export function controlActivity(verb, run, { activityId, activityType }) {
+export function controlActivity(verb, run, { activityId = "", activityType }) {
   const [method, word, text, done] = CONTROLS[verb];
   openAction({
     title: `${verb}: ${clip(activityType?.name ?? "", 80)}`,
     text,
     verb,
     fields: word === "pause" ? [{ ...REASON, isOptional: true }] : [],
-    command: ({ reason }) => command(`temporal activity ${word}`, { ...flagsOf(run), "activity-id": activityId, reason }),
+    command: ({ reason }) => command(`raftoral activity ${word}`, { workflow: run.workflowId, run: run.runId, reason }, activityId),
     async perform({ reason }, requestId) {
       await send(method, { ...run, activityId, reason, identity, requestId });
       return done;

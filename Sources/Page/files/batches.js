@@ -9,7 +9,7 @@ import { href, refresh } from "./visit.js";
 /** @param {string} jobId */
 const stop = (jobId) => openAction({
   title: "Stop the batch job",
-  text: "What it has done stays done.",
+  text: "The job skips its remaining runs. Changes that it has already made are not undone.",
   verb: "Stop job",
   fields: [REASON],
   command: ({ reason }) => command("raftoral batch stop", { reason }, jobId),
@@ -25,14 +25,18 @@ function row(job) {
   const [total, done, failed] = [job.totalOperationCount, job.completeOperationCount, job.failureOperationCount].map(int);
   const word = words(job.state, "STATE");
   const list = /(TERMINATE|CANCEL|DELETE)_ACTIVITY/.test(job.operationType ?? "") ? "activities" : "workflows";
+  // Temporal's API has no type for a job that pauses activities.
+  const title = capital(words(job.operationType, "TYPE")).replace("Update activity options", "Pause or update activities");
   const share = word === "completed" ? 1 : (done + failed) / (total || 1);
   return h("li.problem.job", { key: jobId },
     word === "running" ? state("open", "Running")
       : word === "failed" ? state("ended", "Stopped") : state(failed ? "failed" : "done", "Done"),
     h("div",
-      h("p", h("a.summary", { href: href("batches", { job: jobId }) }, capital(words(job.operationType, "TYPE"))), " ", job.reason),
+      h("p", h("a.summary", { href: href("batches", { job: jobId }) }, title), " ", job.reason),
       h("p.progress", h("progress", { value: share, "aria-label": "Progress" }),
         `${count(done)} of ${count(total)} done`, failed > 0 && h("span.failed", `, ${count(failed)} failed`)),
+      word === "completed" && done > 0 && /^Reset( workflow)?$/.test(title) &&
+        h("p", "The new runs have started. If one fails or gets stuck again, the ", link(href("overview"), "overview"), " shows it."),
       h("p.meta", dotted(id(clip(jobId, 40)), query && id(query, href(list, { q: query })), job.identity && `by ${job.identity}`,
         ["started ", when(job.startTime)]))),
     h("div.buttons", word === "running" && actionButton("Stop", () => stop(jobId))));

@@ -1,90 +1,99 @@
 // What users do to many workflows: batch jobs.
-import { asCallError, call } from "./api.js";
 import { EFFECTS, identity, INPUT, REASON } from "./actions.js";
-import { command, curl, drawDialog, openAction, send } from "./dialog.js";
+import { optionForm } from "./activity-options.js";
+import { countRuns, openJob, scope } from "./batch-dialog.js";
+import { command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { and, int, plural } from "./format.js";
 import { splitArguments, toPayloads } from "./payloads.js";
-import { href, route } from "./visit.js";
+import { resetMany } from "./reset.js";
+import { route } from "./visit.js";
 
 export const RUNNING = "ExecutionStatus IN ('Running', 'Paused')";
+
+/** @param {Values} values @returns {Temporal.batch.BatchOperationUnpauseActivities} */
+const activities = ({ type }) => (type ? { identity, type } : { identity, matchAll: true });
+
+const options = optionForm();
 
 /** @type {Record<string, BulkKind>} */
 const KINDS = {
   Signal: {
+    title: "Signal workflows",
     word: "signal",
     text: "Each workflow receives the signal once.",
     fields: [{ name: "name", label: "Name" }, INPUT],
+    flags: ({ name, input }) => ({ signal: name, input: splitArguments(input) }),
     operation: ({ name, input }) => ({ signalOperation: { signal: name, input: toPayloads(input), identity } }),
   },
   "Retry now": {
-    text: `${EFFECTS.retry} An attempt that is running is asked to stop. Paused activities stay paused.`,
-    operation: (_, type) =>
-      ({ resetActivitiesOperation: { identity, keepPaused: true, ...(type ? { type } : { matchAll: true }) } }),
+    title: "Retry activities now",
+    word: "reset-activities",
+    text: `${EFFECTS.retry} A running attempt is asked to stop. Paused activities stay paused.`,
+    flags: () => ({ "keep-paused": true }),
+    operation: (values) => ({ resetActivitiesOperation: { ...activities(values), keepPaused: true } }),
+  },
+  Pause: {
+    title: "Pause activities",
+    word: "pause-activities",
+    text: "The open activities start no further attempt until you unpause them. Activities that are scheduled later are not paused.",
   },
   Unpause: {
+    title: "Unpause activities",
     word: "unpause-activities",
-    text: "Their paused activities continue.",
-    operation: () => ({ unpauseActivitiesOperation: { identity, matchAll: true } }),
+    text: "The paused activities of these workflows continue.",
+    operation: (values) => ({ unpauseActivitiesOperation: activities(values) }),
+  },
+  "Change options": {
+    title: "Change the options of activities",
+    word: "update-activities",
+    text: "This applies to the open activities of these workflows. An empty field leaves its option unchanged.",
+    fields: options.fields,
+    flags: options.flags,
+    operation: (values) => ({ updateActivityOptionsOperation: { ...activities(values), ...options.change(values) } }),
   },
   Cancel: {
+    title: "Cancel workflows",
     word: "cancel",
-    text: `For each workflow: ${EFFECTS.cancel}`,
+    text: `Each workflow ${EFFECTS.cancel}`,
     operation: () => ({ cancellationOperation: { identity } }),
   },
-  Reset: {
-    text: "A new run replaces each one. All steps after the point run again, with their effects.",
-    isFinal: true,
-    includesEnded: true,
-    fields: [{ name: "point", label: "Reset to", choices: [["last", "The last workflow task"], ["first", "The beginning"]] }],
-    operation: ({ point }) => ({ resetOperation: { identity, options: { [`${point}WorkflowTask`]: {} } } }),
-  },
   Terminate: {
+    title: "Terminate workflows",
     word: "terminate",
-    text: `For each workflow: ${EFFECTS.terminate}`,
-    isFinal: true,
+    text: `Each workflow ${EFFECTS.terminate}`,
     operation: () => ({ terminationOperation: { identity } }),
   },
 };
 
-export const BULK_VERBS = Object.keys(KINDS);
+export const BULK_VERBS = Object.keys(KINDS).flatMap((verb) => (verb === "Terminate" ? ["Reset", verb] : verb));
 
-/** @param {string} verb @param {string} filter @param {string} [activityType] the only activities to retry */
-export function bulk(verb, filter, activityType) {
-  const kind = KINDS[verb];
+/** @param {string} verb */
+export const isFinal = (verb) => verb === "Terminate";
+
+/** @param {string} verb @param {string} filter @param {Strings<"namespace" | "activityType">} problem */
+export function bulk(verb, filter, { namespace = route().namespace, activityType } = {}) {
   const query = filter || "WorkflowId IS NOT NULL";
-  let total = 0;
-  let sentence = "Counting…";
-  const counted = and(query, kind.includesEnded ? "RaftoralHasSuccessor = false" : RUNNING);
-  call("CountWorkflowExecutions", { namespace: route().namespace, query: counted })
-    .then((answer) => {
-      total = int(answer.count);
-      sentence = `This acts on ${plural(total, kind.includesEnded ? "workflow" : "running workflow")}.`;
-    }, (error) => (sentence = asCallError(error).message))
-    .then(drawDialog);
-
-  /** @param {Values} values @param {string} jobId */
-  const request = (values, jobId) =>
-    ({ jobId, visibilityQuery: query, reason: values.reason, ...kind.operation(values, activityType) });
-  openAction({
-    title: activityType ? `${verb}: ${activityType}` : `${verb}: a batch job`,
-    text: kind.text,
-    verb,
-    isFinal: kind.isFinal,
-    fields: [...(kind.fields ?? []), REASON],
-    preview: () => h("p.preview", h("strong", sentence)),
-    isReady: () => total > 0,
-    command(values, jobId) {
-      const value = splitArguments(values.input ?? "");
-      const hasNoCommand = verb === "Retry now" || (verb === "Signal" && value.length !== 1);
-      if (hasNoCommand) return curl("StartBatchOperation", request(values, jobId));
-      const flags = { query, signal: values.name, value, reason: values.reason, yes: true };
-      return command("raftoral batch start", flags, kind.word ?? `reset-to-${values.point}-task`);
-    },
-    async perform(values, job) {
-      await send("StartBatchOperation", request(values, job));
-      location.hash = href("batches", { job });
-      return "The batch job has started.";
+  if (verb === "Reset") return resetMany(query, namespace);
+  const { title, text, word, fields = [], flags, operation } = KINDS[verb];
+  const counts = countRuns(and(query, RUNNING), namespace);
+  const total = () => int(counts.get({}).answer?.count);
+  /** @type {Field} */
+  const typeField = { name: "type", label: "Activity type", value: activityType, hint: "All types", isOptional: true };
+  return openAction({
+    title, text, namespace,
+    isFinal: isFinal(verb),
+    verb: verb === "Cancel" ? title : verb,
+    fields: [...(word.endsWith("-activities") ? [typeField] : []), ...fields, REASON],
+    preview: () => counts.get({}).status ?? h("div.plan", scope(plural(total(), "running workflow"), namespace)),
+    isReady: () => total() > 0,
+    command: (values) => command("raftoral batch start",
+      { query, "activity-type": values.type, ...flags?.(values), reason: values.reason, yes: true, namespace }, word),
+    async perform(values, jobId) {
+      const { reason, type } = values;
+      if (operation) await send("StartBatchOperation", { namespace, jobId, visibilityQuery: query, reason, ...operation(values) });
+      else await send("StartBatchPause", { namespace, jobId, query, reason, activityType: type, identity });
+      return openJob(jobId, namespace);
     },
   });
 }

@@ -1,12 +1,16 @@
-// Is all well, and what is stuck? All of it comes from one call.
-import { start } from "./actions.js";
-import { FUNCTION_QUEUE, grpcTarget } from "./api.js";
-import { bulk } from "./bulk.js";
-import { actionButton, command, openAction, send } from "./dialog.js";
+// Is all well, and what is stuck or has failed? The verdict and the problems cover all namespaces that the caller may read.
+import { grpcTarget } from "./api.js";
+import { actionButton, command } from "./dialog.js";
 import { h } from "./dom.js";
 import { bytes, count, int, plural, quote, words } from "./format.js";
-import { copyable, countLink, dotted, empty, explanation, id, link, muted, name, notes, table, verdict, when } from "./parts.js";
-import { href, isDown, runHref, shared } from "./visit.js";
+import { button, copyable, countLink, dotted, empty, link, muted, name, notes, table, verdict, when } from "./parts.js";
+import { failureRow, problemRow } from "./problems.js";
+import { href, isDown, refresh, shared } from "./visit.js";
+
+export { failureRemedy, remedies } from "./problems.js";
+
+/** A longer list is folded, so that it does not push the rest out of sight. */
+const SHOWN_ROW_COUNT = 8;
 
 /** @type {Record<string, string>} */
 const WAITS = {
@@ -14,73 +18,6 @@ const WAITS = {
   operation: "for an operation",
   child: "for a child", timer: "for a timer", "delayed start": "for their start", signal: "for a signal", "workflow paused": "paused",
 };
-
-/**
- * What the count of a problem is of, unless it is of stuck workflows.
- * @type {Record<string, string>}
- */
-const SUBJECTS = {
-  "callback fails": "callback", "callback lost": "callback", "schedule stopped": "schedule", "runs fail": "failed run",
-  "near limit": "workflow", terminated: "terminated workflow", quota: "namespace", import: "import",
-};
-
-/** @param {string} verb @param {string | undefined} origin @param {boolean} dismisses */
-const webhookButton = (verb, origin, dismisses) => actionButton(`${verb}…`, () => openAction({
-  title: `Webhooks to ${origin}`,
-  text: dismisses ? "They are not sent, and are no longer reported." : "Each one that was given up begins with its first attempt.",
-  verb,
-  command: () => command(`raftoral webhook ${dismisses ? "dismiss" : "resend"}`, { origin }),
-  async perform() {
-    let [total, pageToken] = [0, ""];
-    do {
-      const answer = await send("ResendCallbacks", { origin, dismisses, pageToken });
-      total += int(answer.count);
-      pageToken = answer.nextPageToken ?? "";
-    } while (pageToken);
-    return `${plural(total, "webhook")} ${dismisses ? "dismissed" : "sent again"}.`;
-  },
-}));
-
-/**
- * The buttons that help with a problem.
- * @param {Problem} problem
- */
-export function remedies({ reason, query = "", activityType, taskQueue, cause, isOfActivities, scheduleId }) {
-  if (taskQueue === FUNCTION_QUEUE || isDown() || /MESSAGE_LIMIT|HELD/.test(reason ?? "")) return null;
-  if (scheduleId) return h("a.button", { href: href("schedules", { id: scheduleId }) }, "See schedule");
-  if (reason === "WAIT_REASON_CALLBACK_LOST") return [webhookButton("Send again", cause, false), webhookButton("Dismiss", cause, true)];
-  if (reason === "WAIT_REASON_ACTIVITY_FAILS") {
-    return !isOfActivities && actionButton("Retry now", () => bulk("Retry now", query, activityType));
-  }
-  if (/OPERATION|HANDLER/.test(reason ?? "")) return h("a.button", { href: href("queues") }, "See endpoints");
-  if (cause === "non-determinism") return actionButton("Reset…", () => bulk("Reset", query));
-  return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue &&
-    h("a.button", { href: href("queues", { name: taskQueue }) }, "See queue");
-}
-
-/** @param {Problem} problem */
-function problemRow(problem) {
-  const { count: total, query, summary, attempt = 0 } = problem;
-  const runs = href(problem.isOfActivities ? "activities" : problem.isOfOperations ? "operations" : "workflows", { q: query });
-  const oldest = problem.isOfActivities ? href("activities", { id: problem.workflowId, run: problem.runId })
-    : problem.isOfOperations ? runs : runHref(problem);
-  const isSingle = int(total) === 1;
-  const subject = SUBJECTS[words(problem.reason, "REASON")] ?? "stuck workflow";
-  const schedule = problem.scheduleId && href("schedules", { id: problem.scheduleId });
-  return h("li.problem", { key: `${problem.reason} ${problem.cause} ${runs}` },
-    h("a.count", { href: schedule || runs, class: int(total) > 9999 && "large", "aria-label": plural(total, subject) }, count(total)),
-    h("div",
-      explanation(summary, schedule || (isSingle && problem.workflowId ? oldest : runs)),
-      h("p", problem.remedy),
-      h("p.meta", dotted(
-        problem.workflowId && [!isSingle && "oldest: ", id(problem.workflowId, oldest)],
-        problem.workflowTypes && name(problem.workflowTypes.join(", ")),
-        attempt > 1 && `attempt ${count(attempt)}`,
-        problem.buildId && ["build ", id(problem.buildId.slice(0, 12))],
-        problem.deadlineMilliseconds && ["deadline ", when(problem.deadlineMilliseconds)],
-        problem.sinceMilliseconds && ["for ", when(problem.sinceMilliseconds, true)]))),
-    h("div.buttons", remedies(problem)));
-}
 
 /**
  * Ended runs of the last hour, with the failed part in red.
@@ -121,29 +58,97 @@ const firstSteps = () => empty("No workflows yet",
   h("p", "Workers and clients of Temporal's SDKs connect to this address:"), copyable(`export TEMPORAL_ADDRESS=${grpcTarget().address}`),
   h("p", "Or try a workflow that comes with the program:"),
   copyable(command("raftoral workflow start", { type: "fibonacci", input: '{"n":10}' })),
-  actionButton("Start a workflow", () => start(), "primary"));
+  actionButton("Start a workflow", async () => (await import("./start.js")).start(), "primary"));
+
+/** @param {Overview} own */
+function headline(own) {
+  const { cluster, stateMilliseconds, summary } = own;
+  const { health, verdict: text } = summary ?? own;
+  const hasProblems = own.problems || summary?.namespaces?.some((found) => found.problemCount);
+  const hasFailures = summary?.namespaces?.some((found) => int(found.failedCount));
+  const isAboutCluster = isDown() || (!hasProblems && cluster?.health !== "HEALTH_WELL");
+  return [
+    // Failed runs do not change the health, but a green tick above them would mislead.
+    verdict(hasFailures && health === "HEALTH_WELL" ? "HEALTH_WARNING" : health, "h1", isAboutCluster ? cluster?.verdict : text),
+    h("p.lead",
+      isAboutCluster ? [stateMilliseconds && ["As of ", when(stateMilliseconds), ": "], text] : link(href("cluster"), cluster?.verdict),
+      cluster?.backupMilliseconds && [" Last backup ", when(cluster.backupMilliseconds), "."],
+      own.learnsAboutWorkers && " The leader is new, and does not know yet which queues have workers."),
+    notes(cluster),
+  ];
+}
+
+/** @param {Raftoral.NamespaceSummary} summary */
+const namespaceRow = ({ name: ns, runningCount, stuckCount, failedCount, problemCount }) => ({
+  key: ns,
+  cells: [name(ns, href("overview", { ns })), countLink(runningCount, href("workflows", { ns, status: "Running" })),
+    countLink(stuckCount, href("overview", { ns }), "stuck"), countLink(failedCount, href("overview", { ns }), "failed"),
+    countLink(problemCount, href("overview", { ns }), "stuck")],
+});
+
+/** @param {Overview} own */
+const selectedNamespace = ({ waiting, usage, types, runningActivityCount, omittedTypeCount }) => [
+  waiting && h("p.waiting", muted("Waiting normally: "), dotted(...waiting.map(({ reason, count: total, query }) =>
+    link(href("workflows", { q: query }), h("strong", count(total)), ` ${WAITS[words(reason, "REASON")] ?? words(reason, "REASON")}`)))),
+  usage && Object.keys(usage).length > 0 && usageLine(usage),
+  types ? table("types", ["Type.main.wide", "Running.number", "Stuck.number", "Completed.number", "Failed.number", "Last hour.number"],
+    types.map(typeRow)) : !isDown() && !runningActivityCount && firstSteps(),
+  Boolean(omittedTypeCount) && h("p.muted", `and ${plural(omittedTypeCount, "more type")}`),
+];
+
+/**
+ * Loads the problems of the other namespaces, but only while they have any. Returns what gives them.
+ * @param {import("./visit.js").Visit} visit
+ */
+function watchOthers(visit) {
+  const isNeeded = () => Boolean(shared.overview?.summary?.namespaces?.some((found) =>
+    found.name !== visit.namespace && (found.problemCount || int(found.failedCount))));
+  const isOther = (/** @type {Strings<"namespace">} */ row) => row.namespace !== visit.namespace;
+  /** @type {Overview} */
+  let all = {};
+  let wasNeeded = isNeeded();
+  visit.poll(async () => {
+    all = isNeeded() ? await visit.call("GetOverview", { allNamespaces: true }) : {};
+  });
+  return () => {
+    if (wasNeeded !== isNeeded()) refresh();
+    wasNeeded = isNeeded();
+    return { ...all, problems: all.problems?.filter(isOther) ?? [], failures: all.failures?.filter(isOther) ?? [] };
+  };
+}
 
 /** @type {View} */
-export const overview = () => () => {
-  if (!shared.overview) return null;
-  const { cluster, problems, waiting, types, stateMilliseconds, ...rest } = shared.overview;
-  const isAboutCluster = isDown() || (!problems && cluster?.health !== "HEALTH_WELL");
-  const [first, second] = isAboutCluster ? [cluster?.verdict, rest.verdict] : [rest.verdict, cluster?.verdict];
-  return [
-    verdict(rest.health, "h1", first),
-    h("p.lead",
-      isAboutCluster ? [stateMilliseconds && ["As of ", when(stateMilliseconds), ": "], second] : link(href("cluster"), second),
-      cluster?.backupMilliseconds && [" Backup ", when(cluster.backupMilliseconds), "."],
-      rest.learnsAboutWorkers && " The leader is new, and still learns which queues have workers."),
-    notes(cluster),
-    problems && h("ul.problems", { steady: true }, problems.map(problemRow)),
-    Boolean(rest.omittedProblemCount) &&
-      h("p", link(href("workflows", { status: "Stuck" }), plural(rest.omittedProblemCount, "further problem"))),
-    waiting && h("p.waiting", muted("Waiting normally: "), dotted(...waiting.map(({ reason, count: total, query }) =>
-      link(href("workflows", { q: query }), h("strong", count(total)), ` ${WAITS[words(reason, "REASON")] ?? words(reason, "REASON")}`)))),
-    rest.usage && Object.keys(rest.usage).length > 0 && usageLine(rest.usage),
-    types ? table("types", ["Type.main.wide", "Running.number", "Stuck.number", "Completed.number", "Failed.number", "Last hour.number"],
-      types.map(typeRow)) : !isDown() && !rest.runningActivityCount && firstSteps(),
-    Boolean(rest.omittedTypeCount) && h("p.muted", `and ${plural(rest.omittedTypeCount, "further type")}`),
-  ];
-};
+export function overview(visit) {
+  const currentOthers = watchOthers(visit);
+  /** @type {Set<string>} */
+  const unfolded = new Set();
+  /** @template Row @param {string} noun @param {Row[]} rows @param {(shown: Row[]) => Child} draw */
+  const folded = (noun, rows, draw) => (unfolded.has(noun) || rows.length <= SHOWN_ROW_COUNT ? draw(rows)
+    : [draw(rows.slice(0, SHOWN_ROW_COUNT)), h("p", button(`Show all ${plural(rows.length, noun)}`, () => unfolded.add(noun)))]);
+
+  return () => {
+    const own = shared.overview;
+    if (!own) return null;
+    const others = currentOthers();
+    const [problems, failures] = [[...(own.problems ?? []), ...others.problems], [...(own.failures ?? []), ...others.failures]];
+    const namespaces = [...(own.summary?.namespaces ?? [])].sort((a, b) =>
+      int(b.stuckCount) - int(a.stuckCount) || int(b.problemCount) - int(a.problemCount) || int(b.failedCount) - int(a.failedCount));
+    return [
+      headline(own),
+      problems.length > 0 && h("ul.problems", { steady: true }, problems.map(problemRow)),
+      Boolean(own.omittedProblemCount) &&
+        h("p", link(href("workflows", { status: "Stuck" }), plural(own.omittedProblemCount, "more problem"))),
+      failures.length > 0 && [h("h2", "Failed workflows ", muted("grouped by failure, and not retried yet")),
+        folded("group", failures, (shown) => h("ul.problems.failures", { steady: true }, shown.map(failureRow)))],
+      Boolean(own.omittedFailureCount) &&
+        h("p", link(href("workflows", { status: "Failed" }), plural(own.omittedFailureCount, "more group"))),
+      Boolean(others.omittedProblemCount || others.omittedFailureCount) &&
+        h("p.muted", "These lists are shortened. Select a namespace to see more of its problems."),
+      namespaces.length > 1 && [h("h2", "All namespaces"),
+        folded("namespace", namespaces, (shown) => table("namespaces",
+          ["Namespace.main.wide", "Running.number", "Stuck.number", "Failed.number", "Problems.number"], shown.map(namespaceRow))),
+        h("h2", `Namespace "${visit.namespace}"`)],
+      selectedNamespace(own),
+    ];
+  };
+}

@@ -1,12 +1,16 @@
 // One run: why it waits, its input and outcome, and what it did.
 import * as actions from "./actions.js";
-import { call, Code, FUNCTION_QUEUE } from "./api.js";
+import { asCallError, call, Code, FUNCTION_QUEUE } from "./api.js";
 import { actionButton } from "./dialog.js";
 import { h } from "./dom.js";
-import { bytes, capital, count, duration, int, moment, now, plural, quote, words } from "./format.js";
-import { button, code, dotted, empty, explanation, facts, failure, id, link, muted, name, payloads, runState, when } from "./parts.js";
-import { fieldsText, listText, payloadText } from "./payloads.js";
-import { attributesOf, History } from "./steps.js";
+import { eventList } from "./events.js";
+import { bytes, count, duration, int, plural, span, words } from "./format.js";
+import { missingRun } from "./missing-run.js";
+import { button, code, dotted, facts, failure, id, link, muted, payloads, stamp } from "./parts.js";
+import { fieldsText, listText } from "./payloads.js";
+import { reset } from "./reset.js";
+import { activityButtons, runHeader } from "./run-header.js";
+import { attributesOf, History, metadataText } from "./steps.js";
 import { Folds, timeline } from "./timeline.js";
 import { href, refresh, runHref, shared } from "./visit.js";
 
@@ -42,7 +46,7 @@ function follow(visit, execution, history) {
 }
 
 /**
- * In the form that `temporal workflow show --output json` has, and replayers read.
+ * In the form that `raftoral workflow history --output json` has, and replayers read.
  * @param {Execution} run @param {History} history
  */
 function download(run, { events }) {
@@ -53,52 +57,110 @@ function download(run, { events }) {
   setTimeout(() => URL.revokeObjectURL(anchor.href), 60000);
 }
 
-/** @param {History} history @param {Folds} folds */
-function eventList({ events }, folds) {
-  /** @param {string} _ @param {any} value */
-  const decoded = (_, value) => (typeof value?.metadata?.encoding === "string" ? payloadText(value) : value);
-  return h("ol.steps.events", folds.edges("events", events, (event) => [folds.row(`event ${event.eventId}`,
-    [muted(event.eventId), h("span.name", capital(words(event.eventType, "TYPE"))), muted(event.eventTime)],
-    () => code(JSON.stringify({ ...attributesOf(event), principal: event.principal }, decoded, 2)))]));
+/** @param {RunInfo | undefined} info */
+const hasFailed = (info) => /FAILED|TIMED_OUT/.test(info?.status ?? "");
+
+/** @param {History} history */
+function outcome({ events, steps, end }) {
+  const details = metadataText(events[0]?.userMetadata?.details);
+  const values = {
+    Input: payloads(steps[0]?.input),
+    Result: listText(end?.result) && payloads(end?.result),
+    Failure: failure(end?.failure),
+    Reason: code(end?.note),
+    Details: details && h("p.prose", details),
+  };
+  return Object.values(values).some(Boolean) && h("div.outcome", facts(values));
 }
 
-/** @param {Execution} run @param {PendingActivity | undefined} activity */
-function activityButtons(run, activity) {
-  const verbs = !activity ? [] : activity.paused ? ["Unpause"] : int(activity.attempt) > 1 ? ["Retry now", "Pause"] : ["Pause"];
-  return activity && verbs.map((verb) => actionButton(verb, () => actions.controlActivity(verb, run, activity)));
-}
-
-/** @param {Wait} wait @param {Child} buttons */
-function waitNotice(wait, buttons) {
-  const child = wait.stuckChildren?.[0];
-  return h("div.notice", { class: (wait.isStuck || child) && "stuck" },
-    h("div", explanation(wait.isStuck ? wait.summary : `Waiting for ${wait.summary}`), wait.remedy && h("p", wait.remedy),
-      child && h("p", "The child ", id(child.workflowId, runHref(child)), ` is stuck: ${child.summary}`),
-      h("p.meta", dotted(
-        wait.sinceMilliseconds && ["for ", when(wait.sinceMilliseconds, true)],
-        int(wait.attempt) > 1 && `attempt ${count(wait.attempt)}`,
-        int(wait.untilMilliseconds) > now() && [int(wait.attempt) > 1 ? "the next one " : "ends ", when(wait.untilMilliseconds)],
-        wait.isStuck && wait.query && link(href("workflows", { q: wait.query }), "all with this problem")))),
-    h("div.buttons", buttons));
+/** @param {RunState} state */
+function about({ subject, info, history, isWhole }) {
+  const first = attributesOf(history.events[0] ?? {});
+  const timeouts = Object.entries({ execution: first.workflowExecutionTimeout, run: first.workflowRunTimeout })
+    .filter(([, value]) => span(value) > 0).map(([kind, value]) => `${kind} ${duration(span(value))}`);
+  const version = info.versioningInfo?.deploymentVersion;
+  // The server sets this attribute on every run.
+  const attributes = Object.entries(info.searchAttributes?.indexedFields ?? {}).filter(([key]) => key !== "BuildIds");
+  return h("div.about", facts({
+    "Run id": id(subject.run.runId),
+    Started: stamp(info.startTime),
+    Ended: stamp(info.closeTime),
+    Timeouts: timeouts.length > 0 && dotted(...timeouts),
+    "Cron schedule": first.cronSchedule,
+    Version: version && [id(`${version.deploymentName}:${version.buildId}`), muted(" ", words(info.versioningInfo?.behavior, "BEHAVIOR"))],
+    History: [`${plural(info.historyLength, "event")}, ${bytes(info.historySizeBytes)} `,
+      isWhole && button("Download", () => download(subject.run, history), { class: "plain" })],
+    "Ask the worker": words(info.status, "STATUS") === "running" && info.taskQueue !== FUNCTION_QUEUE && h("span.questions",
+      button("Call stack", () => actions.callStack(subject), { class: "plain" }),
+      button("Current details", () => actions.currentDetails(subject), { class: "plain" })),
+    Memo: code(fieldsText(info.memo?.fields)),
+    "Search attributes": code(fieldsText(Object.fromEntries(attributes))),
+  }));
 }
 
 /**
- * The runs that this one is related to.
- * @param {RunInfo} info @param {Description} description @param {History} history
+ * Loads the children that the user has opened, and returns what draws their steps.
+ * @param {import("./visit.js").Visit} visit @param {Folds} folds
  */
-function relatives({ execution, parentExecution }, { workflowExtendedInfo }, { events, end }) {
-  const first = attributesOf(events[0] ?? {});
-  const last = attributesOf((end && events.at(-1)) ?? {});
-  /** @param {string} label @param {string | undefined} runId */
-  const other = (label, runId) => runId && runId !== execution?.runId && link(runHref({ ...execution, runId }), label);
-  return [
-    parentExecution && ["child of ", id(parentExecution.workflowId, runHref(parentExecution))],
-    int(first.attempt) > 1 && `attempt ${first.attempt}`,
-    other("previous run", first.continuedExecutionRunId),
-    other("run before the reset", first.originalExecutionRunId),
-    other("next run", last.newExecutionRunId ?? workflowExtendedInfo?.resetRunId),
-    link(href("workflows", { q: `WorkflowId = ${quote(execution?.workflowId)}` }), "all runs"),
-  ];
+function watchChildren(visit, folds) {
+  /** @type {Map<string, {started: NonNullable<Step["execution"]>, history?: History}>} */
+  const children = new Map();
+  visit.poll(async () => {
+    for (const [key, child] of children) {
+      if (!folds.open.has(key) || child.history?.end) continue;
+      const { namespace = visit.namespace, ...execution } = child.started;
+      const page = await visit.call("GetWorkflowExecutionHistory", { namespace, execution, maximumPageSize: CHILD_EVENT_COUNT_MAX });
+      child.history = new History();
+      child.history.add(page.history?.events);
+    }
+  });
+  /** @param {Step} step @param {string} key @returns {Child} */
+  function childSteps({ kind, execution: started }, key) {
+    if (kind !== "child" || !started) return null;
+    if (!children.has(key)) {
+      children.set(key, { started });
+      refresh();
+    }
+    const { steps, events } = children.get(key)?.history ?? new History();
+    return [timeline(steps, folds, { path: key, extras: childSteps }),
+      events.length >= CHILD_EVENT_COUNT_MAX && link(runHref(started), "Open the child to see its remaining steps")];
+  }
+  return childSteps;
+}
+
+/**
+ * Keeps a run up to date, and returns what gives its state.
+ * @param {import("./visit.js").Visit} visit @param {Execution} execution @param {History} history
+ * @returns {() => RunState | "missing" | undefined}
+ */
+function watchRun(visit, execution, history) {
+  /** @type {Partial<RunState>} */
+  const known = {};
+  let isMissing = false;
+  visit.poll(async () => {
+    const answer = await visit.call("DescribeWorkflowExecution", { execution })
+      .catch((error) => (!known.description && asCallError(error).code === Code.notFound ? undefined : Promise.reject(error)));
+    isMissing = !answer;
+    if (!answer) return;
+    const info = answer.workflowExecutionInfo;
+    execution.runId = info?.execution?.runId;
+    if (!known.description) follow(visit, execution, history);
+    known.description = answer;
+    const runIds = [execution.runId ?? ""];
+    known.wait = info?.closeTime ? undefined : (await visit.call("GetWaits", { runIds })).waits?.[0];
+    if (hasFailed(info)) known.failure ??= (await visit.call("GetFailures", { runIds })).failures?.[0];
+  });
+  return () => {
+    const { description, wait } = known;
+    const info = description?.workflowExecutionInfo;
+    if (!description || !info) return isMissing ? "missing" : undefined;
+    const { steps, resetPoints, events, end } = history;
+    // The events of a pending task count in the length before they are stored.
+    const isWhole = Boolean(end) || (!info.closeTime && events.length >= int(info.historyLength) - 2);
+    const hasWorker = info.taskQueue !== FUNCTION_QUEUE && words(info.status, "STATUS") !== "paused" && !wait?.isStuck;
+    const hasFault = hasFailed(info) || wait?.reason === "WAIT_REASON_WORKFLOW_TASK_FAILS";
+    return { ...known, description, info, history, isWhole, subject: { run: execution, steps, resetPoints, hasWorker, hasFault } };
+  };
 }
 
 /** @type {View} */
@@ -106,54 +168,18 @@ export function run(visit) {
   /** @type {Execution} */
   const execution = { workflowId: visit.parameter("id"), runId: visit.parameter("run") };
   visit.title = visit.parameter("id");
-  const history = new History();
-  const folds = new Folds();
-  /**
-   * Those that the user has opened, by the key of their row.
-   * @type {Map<string, {execution: Execution, history?: History}>}
-   */
-  const children = new Map();
-  /** @type {Description | undefined} */
-  let description;
-  /** @type {Wait | undefined} */
-  let wait;
+  const [history, folds] = [new History(), new Folds()];
+  const [currentState, childSteps, events] = [watchRun(visit, execution, history), watchChildren(visit, folds), eventList(history)];
+  /** @type {(() => Child) | undefined} */
+  let missing;
   let search = "";
   let showsEvents = visit.parameter("show") === "events";
-
-  visit.poll(async () => {
-    const answer = await visit.call("DescribeWorkflowExecution", { execution });
-    execution.runId = answer.workflowExecutionInfo?.execution?.runId;
-    if (!description) follow(visit, execution, history);
-    description = answer;
-    const isOver = answer.workflowExecutionInfo?.closeTime;
-    wait = isOver ? undefined : (await visit.call("GetWaits", { runIds: [execution.runId] })).waits?.[0];
-  });
-  visit.poll(async () => {
-    for (const [key, child] of children) {
-      if (!folds.open.has(key) || child.history?.end) continue;
-      const request = { execution: child.execution, maximumPageSize: CHILD_EVENT_COUNT_MAX };
-      const page = await visit.call("GetWorkflowExecutionHistory", request);
-      child.history = new History();
-      child.history.add(page.history?.events);
-    }
-  });
-
-  /** @param {Step} step @param {string} key @returns {Child} */
-  function childSteps({ kind, execution: started }, key) {
-    if (kind !== "child" || !started) return null;
-    if (!children.has(key)) {
-      children.set(key, { execution: started });
-      refresh();
-    }
-    const { steps, events } = children.get(key)?.history ?? new History();
-    return [timeline(steps, folds, { path: key, extras: childSteps }),
-      events.length >= CHILD_EVENT_COUNT_MAX && link(runHref(started), "Open the child for its further steps")];
-  }
 
   /** @param {boolean} isEvents @param {string} label */
   const tab = (isEvents, label) => button(label, () => {
     showsEvents = isEvents;
-    window.history.replaceState(null, "", href("run", { id: execution.workflowId, run: execution.runId, show: isEvents ? "events" : "" }));
+    const address = href("run", { id: execution.workflowId, run: execution.runId, show: isEvents ? "events" : "" });
+    window.history.replaceState(window.history.state, "", address);
   }, { "aria-pressed": String(showsEvents === isEvents) });
 
   /** @param {Event} event */
@@ -163,61 +189,22 @@ export function run(visit) {
   }
 
   return () => {
-    const info = description?.workflowExecutionInfo;
-    if (!description || !info) {
-      return visit.error?.code === Code.notFound &&
-        empty("There is no such run", link(href("workflows", { q: execution.workflowId }), "Find workflows with this id"));
-    }
-    const { steps, resetPoints, events, end } = history;
-    const [isOpen, isSwift] = [!info.closeTime, info.taskQueue === FUNCTION_QUEUE];
-    const isPaused = words(info.status, "STATUS") === "paused";
-    // The events of a pending task count in the length before they are stored.
-    const isWhole = Boolean(end) || (isOpen && events.length >= int(info.historyLength) - 2);
-    const subject = { run: execution, steps, resetPoints, hasWorker: !isSwift && !isPaused && !wait?.isStuck };
-    const pending = description.pendingActivities ?? [];
-    const input = steps[0]?.input;
-    const isPlain = input?.payloads?.every((payload) => payload.metadata?.encoding === btoa("json/plain"));
+    const state = currentState();
+    if (state === "missing") return shared.overview && (missing ??= missingRun(visit, execution))();
+    if (!state) return null;
+    const { subject, info, description, isWhole } = state;
+    const searchLabel = `Find in ${showsEvents ? "events" : "steps"}`;
     /** @param {Step} step @param {string} key */
     const extras = (step, key) => [childSteps(step, key), h("div.buttons", activityButtons(execution, step.pending),
-      isWhole && Boolean(step.taskEventId) && actionButton("Reset to here…", () => actions.reset(subject, step.taskEventId)))];
+      isWhole && Boolean(step.taskEventId) && actionButton("Reset to here…", () => reset(subject, step.taskEventId)))];
     return [
-      h("div.heading", h("div.title", h("h1.id", execution.workflowId), runState(info.status, wait)), h("div.buttons",
-        isOpen && [actionButton("Signal", () => actions.signal(subject)), actionButton("Update", () => actions.update(subject))],
-        button("Query", () => actions.query(subject)),
-        isOpen && !isSwift && actionButton(`${isPaused ? "Unpause" : "Pause"} workflow`, () => actions.togglePause(subject, isPaused)),
-        isWhole && resetPoints.length > 0 && actionButton("Reset…", () => actions.reset(subject)),
-        isOpen ? ["cancel", "terminate"].map((verb) =>
-          actionButton(capital(verb), () => (verb === "cancel" ? actions.cancel : actions.terminate)(subject)))
-          : actionButton("Start again…", () =>
-            actions.start({ type: info.type?.name, queue: info.taskQueue, input: isPlain ? input : undefined })))),
-      h("p.meta", dotted(
-        name(info.type?.name, href("workflows", { q: `WorkflowType = ${quote(info.type?.name)}` })),
-        isSwift ? "Swift" : ["queue ", name(info.taskQueue, href("queues", { name: info.taskQueue }))],
-        ["started ", when(info.startTime)],
-        !isOpen && `took ${duration(moment(info.closeTime) - moment(info.startTime))}`,
-        isOpen && description.workflowExtendedInfo?.cancelRequested && "asked to cancel",
-        ...relatives(info, description, history))),
-      isOpen && wait && waitNotice(wait, activityButtons(execution, pending.find((found) => found.activityId === wait?.activityId))),
-      (input || end) && h("div.outcome", facts({
-        Input: payloads(input),
-        Result: listText(end?.result) && payloads(end?.result),
-        Failure: failure(end?.failure),
-        Reason: end?.note && code(end.note),
-      })),
-      h("div.toolbar", h("div.chips", tab(false, "Time line"), tab(true, "Events")),
-        !isWhole && muted(`Loading ${count(events.length)} of ${plural(info.historyLength, "event")}…`),
-        !showsEvents && h("input", {
-          type: "search", "aria-label": "Find in steps", placeholder: "Find in steps and payloads", oninput, value: search,
-        })),
-      showsEvents ? eventList(history, folds) : timeline(steps, folds, { search, pending, extras }),
-      h("div.about", facts({
-        "Run id": id(execution.runId),
-        History: [`${plural(info.historyLength, "event")}, ${bytes(info.historySizeBytes)} `,
-          isWhole && button("Download", () => download(execution, history), { class: "plain" }),
-          isOpen && !isSwift && !isPaused && button("Call stack", () => actions.callStack(subject), { class: "plain" })],
-        Memo: code(fieldsText(info.memo?.fields)),
-        "Search attributes": code(fieldsText(info.searchAttributes?.indexedFields)),
-      })),
+      runHeader(state),
+      outcome(history),
+      h("div.toolbar", h("div.chips", tab(false, "Timeline"), tab(true, "Events")),
+        !isWhole && muted(`Loading ${count(history.events.length)} of ${plural(info.historyLength, "event")}…`),
+        h("input", { type: "search", "aria-label": searchLabel, placeholder: `${searchLabel} and payloads`, oninput, value: search })),
+      showsEvents ? events(folds, search) : timeline(history.steps, folds, { search, pending: description.pendingActivities, extras }),
+      about(state),
     ];
   };
 }

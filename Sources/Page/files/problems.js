@@ -1,0 +1,107 @@
+// The rows of the overview: stuck runs by cause and failed runs by failure, each with its remedy. They may be of any namespace.
+import { FUNCTION_QUEUE } from "./api.js";
+import { actionButton, command, openAction, send } from "./dialog.js";
+import { h } from "./dom.js";
+import { count, int, plural, words } from "./format.js";
+import { dotted, explanation, id, name, when } from "./parts.js";
+import { href, isDown, route, runHref, shared } from "./visit.js";
+
+/**
+ * What the count of a problem is of, unless it is of stuck workflows.
+ * @type {Record<string, string>}
+ */
+const SUBJECTS = {
+  "callback fails": "callback", "callback lost": "callback", "schedule stopped": "schedule", "runs fail": "failed run",
+  "near limit": "workflow", terminated: "terminated workflow", quota: "namespace", import: "import",
+};
+
+/** @param {string} verb @param {Problem} problem @param {boolean} dismisses */
+const webhookButton = (verb, { cause: origin, namespace }, dismisses) => actionButton(`${verb}…`, () => openAction({
+  namespace,
+  title: `Webhooks to ${origin}`,
+  text: dismisses ? "The failed webhooks will not be sent, and are no longer reported." : "Each failed webhook is sent again, with retries.",
+  verb,
+  command: () => command(`raftoral webhook ${dismisses ? "dismiss" : "resend"}`, { origin, namespace }),
+  async perform() {
+    let [total, pageToken] = [0, ""];
+    do {
+      const answer = await send("ResendCallbacks", { namespace, origin, dismisses, pageToken });
+      total += int(answer.count);
+      pageToken = answer.nextPageToken ?? "";
+    } while (pageToken);
+    return `${plural(total, "webhook")} ${dismisses ? "dismissed" : "sent again"}.`;
+  },
+}), "", namespace);
+
+/**
+ * The buttons that help with a group of failed runs.
+ * @param {Raftoral.FailureGroup} group
+ */
+export const failureRemedy = ({ query, namespace = route().namespace }) => !isDown() && query &&
+  actionButton("Retry from the failed step…", async () => (await import("./reset.js")).resetMany(query, namespace, true), "", namespace);
+
+/**
+ * The buttons that help with a problem.
+ * @param {Problem} problem
+ */
+export function remedies(problem) {
+  const { reason = "", query = "", namespace: ns = route().namespace, taskQueue, cause, scheduleId } = problem;
+  /** @param {string} label @param {string} view @param {Values} [values] */
+  const see = (label, view, values) => h("a.button", { href: href(view, { ...values, ns }) }, label);
+  /** @param {string} verb */
+  const batch = (verb, label = verb) =>
+    !problem.isOfActivities && actionButton(label, async () => (await import("./bulk.js")).bulk(verb, query, problem), "", ns);
+  if (taskQueue === FUNCTION_QUEUE || isDown() || /MESSAGE_LIMIT|HELD/.test(reason)) return null;
+  if (scheduleId) return see("See schedule", "schedules", { id: scheduleId });
+  if (reason === "WAIT_REASON_CALLBACK_LOST") return [webhookButton("Send again", problem, false), webhookButton("Dismiss", problem, true)];
+  if (reason === "WAIT_REASON_ACTIVITY_FAILS") return [batch("Retry now"), batch("Pause"), batch("Change options")];
+  if (reason === "WAIT_REASON_QUOTA") return see("See quotas", "namespace");
+  if (/OPERATION|HANDLER/.test(reason)) return see("See endpoints", "endpoints");
+  if (cause === "non-determinism") return batch("Reset", "Reset…");
+  return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue && see("See queue", "queues", { name: taskQueue });
+}
+
+/** @param {string} ns */
+const namespaceTag = (ns) =>
+  shared.overview?.namespaces?.length !== 1 && h("a.tag", { href: href("overview", { ns }), title: "Namespace" }, ns);
+
+/** @param {Raftoral.FailureGroup} group */
+export function failureRow(group) {
+  const { count: total, newest = {}, namespace: ns = route().namespace } = group;
+  const [runs, run] = [href("workflows", { q: group.query, ns }), runHref({ ...newest, namespace: ns })];
+  const isSingle = int(total) === 1;
+  return h("li.problem", { key: runs },
+    h("a.count.failed", { href: runs, class: int(total) > 999 && "large", "aria-label": plural(total, "failed workflow") },
+      group.isEstimate && "~", count(total)),
+    h("div", explanation(newest.summary, isSingle ? run : runs),
+      h("p.meta", namespaceTag(ns), dotted(
+        [!isSingle && "newest: ", id(newest.workflowId, run)],
+        name(group.workflowType),
+        !isSingle && ["first ", when(group.firstMilliseconds)],
+        [!isSingle && "last ", when(group.lastMilliseconds)]))),
+    h("div.buttons", failureRemedy(group)));
+}
+
+/** @param {Problem} problem */
+export function problemRow(problem) {
+  const { count: total, query, summary, attempt = 0, namespace: ns = route().namespace } = problem;
+  const runs = href(problem.isOfActivities ? "activities" : problem.isOfOperations ? "operations" : "workflows", { q: query, ns });
+  const oldest = problem.isOfActivities ? href("activities", { id: problem.workflowId, run: problem.runId, ns })
+    : problem.isOfOperations ? runs : runHref(problem);
+  const isSingle = int(total) === 1;
+  const subject = SUBJECTS[words(problem.reason, "REASON")] ?? "stuck workflow";
+  const schedule = problem.scheduleId && href("schedules", { id: problem.scheduleId, ns });
+  return h("li.problem", { key: `${problem.reason} ${problem.cause} ${runs}` },
+    h("a.count", { href: schedule || runs, class: int(total) > 9999 && "large", "aria-label": plural(total, subject) }, count(total)),
+    h("div",
+      explanation(summary, schedule || (isSingle && problem.workflowId ? oldest : runs)),
+      h("p", problem.remedy),
+      h("p.meta", namespaceTag(ns), dotted(
+        problem.workflowId && [!isSingle && "oldest: ", id(problem.workflowId, oldest)],
+        problem.workflowTypes && name(problem.workflowTypes.join(", ")),
+        attempt > 1 && `attempt ${count(attempt)}`,
+        problem.buildId && ["build ", id(problem.buildId.slice(0, 12))],
+        problem.deadlineMilliseconds && ["deadline ", when(problem.deadlineMilliseconds)],
+        problem.sinceMilliseconds && ["for ", when(problem.sinceMilliseconds, true)]))),
+    h("div.buttons", remedies(problem)));
+}

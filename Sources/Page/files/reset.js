@@ -1,0 +1,191 @@
+// Resets of one run and of many. The server proposes the point: just before the fault of each run.
+import { identity, REASON, runCommand, shortId } from "./actions.js";
+import { asCallError, call } from "./api.js";
+import { countRuns, Lookup, openJob, scope } from "./batch-dialog.js";
+import { closeDialog, command, openAction, send, showDialog } from "./dialog.js";
+import { h } from "./dom.js";
+import { and, clip, count, int, plural } from "./format.js";
+import { button, facts, id, muted } from "./parts.js";
+import { route, runHref } from "./visit.js";
+
+const NAME_COUNT_MAX = 12;
+const OBSTACLE_COUNT_MAX = 3;
+const REPAIR_REASON = { ...REASON, value: "Retry after a fix" };
+/** @type {Field} */
+const REPEATS = { name: "repeats", label: "Allow completed steps before the fault to run again", isCheck: true };
+/** @type {Record<string, string>} */
+const BATCH_POINTS = {
+  last: "Only the steps that were open at the last workflow task, or that it started. A step that failed earlier is not retried.",
+  first: "Every step, including those that have completed.",
+};
+
+/** @param {string | undefined} name @param {Int} times */
+const repeated = (name = "", times) => clip(name, 60) + (int(times) > 1 ? ` ×${count(times)}` : "");
+
+/**
+ * "reserve, charge ×3"
+ * @param {Step[]} steps
+ */
+function tally(steps) {
+  /** @type {Map<string, number>} */
+  const counts = new Map();
+  for (const { name } of steps) counts.set(name, (counts.get(name) ?? 0) + 1);
+  const names = [...counts].slice(0, NAME_COUNT_MAX).map(([name, times]) => repeated(name, times));
+  return names.join(", ") + (counts.size > NAME_COUNT_MAX ? `, and ${count(counts.size - NAME_COUNT_MAX)} more` : "");
+}
+
+/** @param {string[]} texts */
+const warnings = (texts = []) => texts.map((text) => h("p.notice.stuck", text));
+
+/** @param {Raftoral.RepeatedStep[] | undefined} steps @param {Int} keptCount */
+const effects = (steps, keptCount) => facts({
+  "Runs again": steps ? h("ul", steps.map(({ kind, name, outcome, count: times }) => h("li", repeated(name, times), " ",
+    outcome === "completed" ? h("strong.stuck", `(${kind}, already completed)`) : muted(`(${kind}, ${outcome})`))))
+    : "only the workflow's code",
+  "Is kept": int(keptCount) > 0 && plural(keptCount, "completed step"),
+});
+
+/** @param {Raftoral.RepairPlan} plan */
+const planPreview = (plan) => [
+  plan.obstacle && warnings([plan.obstacle]),
+  (!plan.obstacle || plan.repeatedSteps) &&
+    h("div.plan", h("p", h("strong", plan.summary)), effects(plan.repeatedSteps, plan.keptStepCount)),
+  warnings(plan.warnings),
+];
+
+/** @param {Step} step */
+const isWork = (step) => /^((local )?activity|child|operation|timer|sent .*)$/.test(step.kind);
+
+/** @param {Step[]} steps @param {number} point */
+function pointPreview(steps, point) {
+  // An activity that was open at the point has no result in the new run.
+  const isRepeated = (/** @type {Step} */ step) => step.id > point || (step.kind === "activity" && (step.endEventId ?? Infinity) > point);
+  const kept = steps.filter((step) => isWork(step) && !isRepeated(step));
+  const staysFailed = (/** @type {Step} */ step) => step.tone === "failed" && (step.endEventId ?? step.id) < point;
+  return h("div.plan", facts({
+    "Runs again": tally(steps.filter(isWork).filter(isRepeated)) || "nothing",
+    "Is kept": tally(kept.filter((step) => !staysFailed(step))),
+    "Stays failed": kept.some(staysFailed) && h("strong.failed", tally(kept.filter(staysFailed))),
+    "Arrives again": tally(steps.filter((step) => step.id > point && /^(signal|update)$/.test(step.kind))),
+  }));
+}
+
+/** @param {Subject} subject @param {number | undefined} chosen */
+function pointChoices({ steps, resetPoints }, chosen) {
+  return resetPoints.filter((point, at) => at < 20 || at >= resetPoints.length - 50 || point === chosen).map((point) => {
+    const next = steps.find((step) => step.taskEventId === point && isWork(step));
+    const last = steps.filter((step) => step.id < point).at(-1);
+    const place = next ? `before ${next.name}` : last?.kind === "start" ? "the beginning" : `after ${last?.name}`;
+    return [String(point), `Event ${point}, ${clip(place, 60)}`];
+  });
+}
+
+/** @param {Subject} subject @param {number} [chosen] the event that ended a workflow task */
+export async function reset(subject, chosen) {
+  const target = { namespace: route().namespace, workflowId: subject.run.workflowId, run: subject.run.runId };
+  showDialog(() => h("div.planning", h("h2", { id: "dialog-title" }, `Reset ${shortId(subject.run)}`),
+    h("p.muted", "Looking for the point to reset to…"), h("div.buttons", button("Close", closeDialog))));
+  const placeholder = document.querySelector(".planning");
+  const proposal = await call("PlanRepair", target).catch((error) => ({ obstacle: asCallError(error).message }));
+  // The user may have closed the dialog, or opened another.
+  if (placeholder?.closest("dialog[open]")) openReset(subject, target, proposal, chosen);
+}
+
+/** @param {Subject} subject @param {Requests["RepairRun"]} target @param {Raftoral.RepairPlan} proposal @param {number} [chosen] */
+function openReset(subject, target, proposal, chosen) {
+  const { run, steps, resetPoints, hasFault } = subject;
+  // A run with a fault never gets a preselected point that leaves the fault in place: the user reads the obstacle, and chooses.
+  const offersRepair = !proposal.obstacle || proposal.needsRepeats || hasFault;
+  const plans = new Lookup(async ({ point, repeats }) => (point !== "repair" ? call("PlanRepair", { ...target, eventId: point })
+    : repeats ? call("PlanRepair", { ...target, allowsRepeats: true }) : proposal));
+  let isReady = false;
+  openAction({
+    title: `Reset ${shortId(run)}`,
+    text: "A new run continues from this point. If the workflow is still running, its current run is terminated.",
+    verb: "Reset workflow",
+    isFinal: true,
+    fields: [
+      { name: "point", label: "Reset to", value: String(chosen ?? (offersRepair ? "repair" : resetPoints.at(-1))),
+        choices: [...(offersRepair ? [["repair", "Just before the fault"]] : []), ...pointChoices(subject, chosen)] },
+      { ...REPEATS, isShown: ({ point }) => point === "repair" && Boolean(proposal.needsRepeats) },
+      offersRepair ? REPAIR_REASON : REASON,
+    ],
+    preview({ point, repeats }) {
+      const { answer, status } = plans.get({ point, repeats });
+      isReady = point !== "repair" || Boolean(answer && !answer.obstacle);
+      return point !== "repair" ? [pointPreview(steps, Number(point)), warnings(answer?.warnings)] : answer ? planPreview(answer) : status;
+    },
+    isReady: () => isReady,
+    command: ({ point, repeats, reason }) =>
+      runCommand("reset", run, { ...(point === "repair" ? { "allow-repeats": Boolean(repeats) } : { event: point }), reason, yes: true }),
+    async perform({ point, repeats, reason }, requestId) {
+      const { runId } = point === "repair"
+        ? await send("RepairRun", { ...target, allowsRepeats: Boolean(repeats), reason, identity, requestId })
+        : await send("ResetWorkflowExecution", { workflowExecution: run, workflowTaskFinishEventId: point, reason, identity, requestId });
+      location.hash = runHref({ ...run, runId, namespace: target.namespace });
+      return "The workflow was reset. This is its new run.";
+    },
+  });
+}
+
+/** @param {Calls["PlanBatchRepair"]} batch @param {string} namespace */
+function batchPreview({ plans = [], ...batch }, namespace) {
+  const [blocked, ready] = [plans.filter((plan) => plan.obstacle), plans.filter((plan) => !plan.obstacle)];
+  const isSample = plans.length < int(batch.count);
+  const summaries = new Set(ready.map((plan) => plan.summary));
+  return [
+    h("div.plan", scope(plural(isSample ? batch.count : ready.length, "workflow"), namespace),
+      isSample && h("p.muted", `This preview covers the first ${count(plans.length)}.`),
+      summaries.size === 1 && h("p", ...summaries),
+      ready.length > 0 && effects(batch.repeatedSteps, ready.reduce((sum, plan) => sum + int(plan.keptStepCount), 0))),
+    warnings(batch.warnings),
+    blocked.length > 0 && h("div.notice.stuck", h("div", h("strong", `${plural(blocked.length, "workflow")} will be left unchanged.`),
+      [...new Map(blocked.map((plan) => [plan.obstacle, plan])).values()].slice(0, OBSTACLE_COUNT_MAX).map((plan) =>
+        h("p", id(plan.workflowId, runHref({ ...plan, namespace })), `: ${plan.obstacle}`)))),
+  ];
+}
+
+/** @param {string} query @param {string} namespace @param {boolean} isRetry the runs are a group of failed ones */
+export function resetMany(query, namespace, isRetry = false) {
+  const plans = new Lookup(({ repeats }) =>
+    call("PlanBatchRepair", { namespace, query, allowsRepeats: Boolean(repeats) }, { seconds: 70 }));
+  const counts = countRuns(and(query, "RaftoralHasSuccessor = false"), namespace);
+  const needsRepeats = () => plans.get({ repeats: "" }).answer?.plans?.some((plan) => plan.needsRepeats) ?? false;
+  let isReady = false;
+  openAction({
+    title: isRetry ? "Retry from the failed step" : "Reset workflows",
+    text: "Deploy your fix first. A batch job then gives each workflow a new run, which continues from this point.",
+    verb: isRetry ? "Retry" : "Reset",
+    isFinal: true,
+    namespace,
+    fields: [
+      { name: "point", label: "Reset to",
+        choices: [["repair", "Just before the fault of each run"], ["last", "The last workflow task"], ["first", "The beginning"]] },
+      { ...REPEATS, isShown: ({ point }) => point === "repair" && needsRepeats() },
+      REPAIR_REASON,
+    ],
+    preview({ point, repeats }) {
+      if (point === "repair") {
+        const { answer, status } = plans.get({ repeats });
+        isReady = int(answer?.repairableCount) > 0 || int(answer?.count) > int(answer?.plans?.length);
+        return answer ? batchPreview(answer, namespace) : status;
+      }
+      const { answer, status } = counts.get({});
+      isReady = int(answer?.count) > 0;
+      return status ?? h("div.plan", scope(plural(answer?.count, "workflow"), namespace), facts({ "Runs again": BATCH_POINTS[point] }));
+    },
+    isReady: () => isReady,
+    command: ({ point, repeats, reason }) => command("raftoral batch start",
+      { query, "allow-repeats": point === "repair" && Boolean(repeats), reason, yes: true, namespace },
+      point === "repair" ? "retry" : `reset-to-${point}-task`),
+    async perform({ point, repeats, reason }, jobId) {
+      if (point === "repair") {
+        await send("StartBatchRepair", { namespace, query, allowsRepeats: Boolean(repeats), jobId, reason, identity });
+      } else {
+        await send("StartBatchOperation", { namespace, visibilityQuery: query, jobId, reason,
+          resetOperation: { identity, options: point === "first" ? { firstWorkflowTask: {} } : { lastWorkflowTask: {} } } });
+      }
+      return openJob(jobId, namespace);
+    },
+  });
+}

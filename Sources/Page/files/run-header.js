@@ -1,0 +1,129 @@
+// The top of a run's view: what it is, why it waits or has failed, and what users can do about it.
+import * as actions from "./actions.js";
+import { changeActivityOptions } from "./activity-options.js";
+import { FUNCTION_QUEUE } from "./api.js";
+import { actionButton } from "./dialog.js";
+import { h } from "./dom.js";
+import { count, duration, int, moment, now, quote, words } from "./format.js";
+import { button, dotted, explanation, id, link, menu, name, runState, when } from "./parts.js";
+import { failureText } from "./payloads.js";
+import { reset } from "./reset.js";
+import { attributesOf, mainFailure, metadataText } from "./steps.js";
+import { activityLimits } from "./timeline.js";
+import { href, runHref } from "./visit.js";
+
+/** @param {Execution} run @param {PendingActivity | undefined} activity */
+export function activityButtons(run, activity) {
+  if (!activity) return null;
+  const verbs = activity.paused ? ["Unpause"] : int(activity.attempt) > 1 ? ["Retry now", "Pause"] : ["Pause"];
+  return [verbs.map((verb) => actionButton(verb, () => actions.controlActivity(verb, run, activity))),
+    actionButton("Change options", () => changeActivityOptions({ ...run, activityId: activity.activityId }, activity.activityOptions))];
+}
+
+/** @param {RunState} state */
+const startAgainButton = ({ subject: { run }, history: { events: [first] } }) =>
+  first && actionButton("Start again…", async () => (await import("./start.js")).startAgain(run.workflowId, first, run.runId));
+
+/** @param {RunState} state @param {Wait} wait */
+function waitButtons(state, wait) {
+  const { subject, description, info, isWhole } = state;
+  if (info.taskQueue === FUNCTION_QUEUE) return null;
+  const activity = description.pendingActivities?.find((found) => found.activityId === wait.activityId);
+  return [
+    activityButtons(subject.run, activity),
+    isWhole && subject.hasFault && /non-determinism/.test(wait.summary ?? "") &&
+      actionButton("Reset to before the fault…", () => reset(subject)),
+    // A run that has never completed a task may have a misspelt type or queue.
+    isWhole && !subject.resetPoints.length && /NO_WORKER|TASK_FAILS/.test(wait.reason ?? "") && startAgainButton(state),
+    /NO_WORKER|BACKLOG/.test(wait.reason ?? "") && h("a.button", { href: href("queues", { name: wait.taskQueue }) }, "See queue"),
+  ];
+}
+
+/** @param {RunState} state @param {Wait} wait */
+function waitNotice(state, wait) {
+  const child = wait.stuckChildren?.[0];
+  const activity = state.description.pendingActivities?.find((found) => found.activityId === wait.activityId);
+  return h("div.notice", { class: (wait.isStuck || child) && "stuck" },
+    h("div", wait.isStuck ? explanation(wait.summary) : h("strong", `Waiting for ${wait.summary}`), wait.remedy && h("p", wait.remedy),
+      child && h("p", "The child ", id(child.workflowId, runHref(child)), ` is stuck: ${child.summary}`),
+      h("p.meta", dotted(
+        wait.sinceMilliseconds && ["for ", when(wait.sinceMilliseconds, true)],
+        ...(activity ? activityLimits(activity) : [int(wait.attempt) > 1 && `attempt ${count(wait.attempt)}`]),
+        int(wait.untilMilliseconds) > now() && [int(wait.attempt) > 1 ? "next attempt " : "ends ", when(wait.untilMilliseconds)],
+        wait.isStuck && wait.query && link(href("workflows", { q: wait.query }), "all runs with this problem")))),
+    h("div.buttons", waitButtons(state, wait)));
+}
+
+/** @param {RunState} state */
+const nextRunId = ({ history, description }) =>
+  attributesOf((history.end && history.events.at(-1)) ?? {}).newExecutionRunId ?? description.workflowExtendedInfo?.resetRunId;
+
+/** @param {RunState} state @param {Raftoral.RunFailure} failure */
+function failureNotice(state, { summary, query }) {
+  const { subject, history, isWhole, info } = state;
+  const runId = nextRunId(state);
+  const cause = mainFailure(history.end?.failure);
+  return h("div.notice", { class: !runId && "fault" },
+    // The server cannot read an encrypted message, whereas the browser may have a codec server.
+    h("div", explanation(cause?.encodedAttributes ? failureText(cause) : summary),
+      runId ? h("p", "A newer run has continued this workflow.")
+        : query && h("p.meta", link(href("workflows", { q: query }), "all runs with this failure"))),
+    h("div.buttons", runId ? h("a.button", { href: runHref({ ...subject.run, runId }) }, "Open the newer run")
+      : isWhole && info.taskQueue !== FUNCTION_QUEUE && actionButton("Retry from the failed step…", () => reset(subject))));
+}
+
+/**
+ * The runs that this one is related to.
+ * @param {RunState} state
+ */
+function relatives(state) {
+  const { execution, parentExecution } = state.info;
+  const first = attributesOf(state.history.events[0] ?? {});
+  /** @param {string} label @param {string | undefined} runId */
+  const other = (label, runId) => runId && runId !== execution?.runId && link(runHref({ ...execution, runId }), label);
+  return [
+    parentExecution &&
+      ["child of ", id(parentExecution.workflowId, runHref({ ...parentExecution, namespace: first.parentWorkflowNamespace }))],
+    int(first.attempt) > 1 && `attempt ${first.attempt}`,
+    other("previous run", first.continuedExecutionRunId),
+    other("run before the reset", first.originalExecutionRunId),
+    other("next run", nextRunId(state)),
+    link(href("workflows", { q: `WorkflowId = ${quote(execution?.workflowId)}` }), "all runs"),
+  ];
+}
+
+/** @param {RunState} state @param {boolean} isNarrow only one row of buttons is shown, and a menu has the others */
+function runButtons(state, isNarrow) {
+  const { subject, info, isWhole } = state;
+  const query = button("Query", () => actions.query(subject));
+  const resetButton = isWhole && subject.resetPoints.length > 0 && actionButton("Reset…", () => reset(subject));
+  if (info.closeTime) return [query, resetButton, startAgainButton(state)];
+  const isPaused = words(info.status, "STATUS") === "paused";
+  const signal = actionButton("Signal", () => actions.signal(subject));
+  const others = [actionButton("Update", () => actions.update(subject)), query, info.taskQueue !== FUNCTION_QUEUE &&
+    actionButton(`${isPaused ? "Unpause" : "Pause"} workflow`, () => actions.togglePause(subject, isPaused))];
+  const ends = [actionButton("Cancel", () => actions.cancel(subject)),
+    actionButton("Terminate", () => actions.terminate(subject), "danger")];
+  return isNarrow ? [signal, resetButton, menu("More", others, ends)] : [signal, others, h("span.divider"), resetButton, ends];
+}
+
+/** @param {RunState} state */
+export function runHeader(state) {
+  const { info, description, history, wait, failure } = state;
+  const isNarrow = matchMedia("(max-width: 620px)").matches;
+  const buttons = h("div.buttons", runButtons(state, isNarrow));
+  const summary = metadataText(history.events[0]?.userMetadata?.summary);
+  return [
+    h("div.heading", h("div.title", h("h1.id", info.execution?.workflowId), runState(info.status, wait)), !isNarrow && buttons),
+    h("p.meta", summary && h("span.subtitle", summary), dotted(
+      name(info.type?.name, href("workflows", { q: `WorkflowType = ${quote(info.type?.name)}` })),
+      info.taskQueue === FUNCTION_QUEUE ? "Swift" : ["queue ", name(info.taskQueue, href("queues", { name: info.taskQueue }))],
+      ["started ", when(info.startTime)],
+      info.closeTime ? `took ${duration(moment(info.closeTime) - moment(info.startTime))}`
+        : description.workflowExtendedInfo?.cancelRequested && "cancellation requested",
+      ...relatives(state))),
+    info.closeTime ? failure && failureNotice(state, failure) : wait && waitNotice(state, wait),
+    // On a phone, the problem comes before the buttons.
+    isNarrow && buttons,
+  ];
+}

@@ -49,8 +49,6 @@ RETIRED = {
 }
 # Contributors read these pages, and need the names of the code.
 INTERNAL_PAGES = ("docs/internals/", "CONTRIBUTING.md", "Tests/", "Benchmarks/")
-# The fields of `Limits` are public API for the readers of these pages.
-SWIFT_PAGES = ("docs/swift/", "Sources/")
 FENCE = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)")
 SHOWN = re.compile(r"(<!-- (part of )?(\S+) -->\n```\w+\n)(.*?)(```\n)", re.DOTALL)
@@ -203,8 +201,7 @@ class Documents:
             if path.startswith(INTERNAL_PAGES):
                 continue
             for match in CODE_NAME.finditer(text):
-                found = named(match[1], self.limits)
-                if found and not (path.startswith(SWIFT_PAGES) and any(limit.is_settable for limit in found)):
+                if named(match[1], self.limits):
                     where = f"{path}:{line_of(text, match.start())}"
                     yield f"{where}: {match[0]} is an internal name: write its value, followed by <!-- {match[1]} -->"
 

@@ -27,8 +27,8 @@ extension ScheduleCommand {
             var action = Temporal.NewWorkflowExecutionInfo(
                 workflowID: target.id, workflowType: .init(name: type),
                 taskQueue: .init(name: taskQueue ?? Execution.functionQueue, kind: .normal))
-            if input.isGiven { action.input = try input.payloads() }
-            try await workflow.apply(to: &action, in: target.scope, client)
+            action.input = input.isGiven ? try input.payloads() : action.emptyInput
+            workflow.apply(to: &action)
             var schedule = Temporal.Schedule(action: .init(startWorkflow: action), state: .init(paused: paused))
             try times.apply(to: &schedule)
             try await client.write(
@@ -77,7 +77,7 @@ extension ScheduleCommand {
             if let type { action.workflowType = .init(name: type) }
             if let taskQueue { action.taskQueue = .init(name: taskQueue, kind: .normal) }
             if let arguments { action.input = arguments }
-            try await workflow.apply(to: &action, in: target.scope, client)
+            workflow.apply(to: &action)
             schedule.action = .init(startWorkflow: action)
             // The token keeps this update from undoing one that came between the read and the write.
             try await client.write(
@@ -91,7 +91,8 @@ extension ScheduleCommand {
 
 /// A setting that `schedule update --clear` removes.
 enum SchedulePart: String, Choice {
-    case times, input, jitter, notes, memo
+    case times, input, jitter, notes, memo, retry, priority
+    case pinnedVersion = "pinned-version"
     case timeZone = "time-zone"
     case startTime = "start-time"
     case endTime = "end-time"
@@ -116,7 +117,12 @@ enum SchedulePart: String, Choice {
         case .remainingActions:
             schedule.state?.limitedActions = false
             schedule.state?.remainingActions = 0
-        case .input: schedule.action?.startWorkflow?.input = []
+        case .input:
+            let empty = schedule.action?.startWorkflow?.emptyInput ?? []
+            schedule.action?.startWorkflow?.input = empty
+        case .retry: schedule.action?.startWorkflow?.retryPolicy = nil
+        case .priority: schedule.action?.startWorkflow?.priority = []
+        case .pinnedVersion: schedule.action?.startWorkflow?.versioningOverride = []
         case .memo: schedule.action?.startWorkflow?.memo = nil
         case .searchAttribute: schedule.action?.startWorkflow?.searchAttributes = nil
         case .executionTimeout: schedule.action?.startWorkflow?.workflowExecutionTimeout = nil

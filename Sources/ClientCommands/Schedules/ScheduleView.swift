@@ -105,7 +105,7 @@ extension Temporal.Schedule {
         if let state, state.limitedActions { options["remaining-actions"] = "\(state.remainingActions)" }
         if policies?.pauseOnFailure == true { options["pause-on-failure"] = "true" }
         let arguments = (try? Temporal.Payloads(decoding: workflow.input))?.payloads ?? []
-        if !arguments.isEmpty { options["input"] = arguments.map { payloadText(Payload($0)) }.joined(separator: ", ") }
+        if !arguments.isEmpty { options["input"] = arguments.map { payloadText(.init($0)) }.joined(separator: ", ") }
         return options
     }
 }

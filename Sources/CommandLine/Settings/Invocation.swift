@@ -9,11 +9,16 @@ struct Invocation {
     /// Meant for one command. Left in a file or a shell, they would delete data or drop later requests.
     private static let oneTimeFlags: Set = [
         "force", "yes", "move", "finish", "request-id", "retention", "export", "old-cluster-is-down", "held", "undo",
+        "allow-repeats", "like", "update-id", "clear",
     ]
     /// They may be repeated, and a comma can be part of one value.
-    private static let freeTextFlags: Set = ["cron", "data", "id", "weight", "input", "input-file", "signal-input", "memo"]
+    private static let freeTextFlags: Set = [
+        "cron", "data", "id", "weight", "input", "input-file", "signal-input", "memo", "non-retryable",
+    ]
     /// These change only what their command line names. Their settings are those of TLS and `connectionFlags`.
-    private static let editingCommands = [["schedule", "update"], ["activity", "update"], ["activity", "update-options"]]
+    private static let editingCommands = [
+        ["schedule", "update"], ["activity", "update"], ["activity", "update-options"],
+    ]
     private static let connectionFlags: Set = ["address", "namespace", "output", "timeout", "token-file"]
     /// Of each pair a command takes one. The one that is given as a flag overrides a setting of the other.
     private static let alternatives = [

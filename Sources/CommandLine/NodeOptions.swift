@@ -19,7 +19,9 @@ struct NodeOptions: ParsableArguments {
             """, transform: HostPort.argument)
     var clientAddress: HostPort?
 
-    @Option(help: "Where the node keeps its data. Default: a directory named after the address in ./raftoral-data.", completion: .directory)
+    @Option(
+        help: "Where the node keeps its data. Default: a directory named after the address in ./raftoral-data.",
+        completion: .directory)
     var dataDir: String?
 
     @Option(
@@ -49,7 +51,9 @@ struct NodeOptions: ParsableArguments {
 
     @OptionGroup(title: "TLS and access") var security: SecurityOptions
 
-    @Option(help: "The lowest level that is logged.")
+    @Option(
+        help: "trace, debug, info, notice, warning, error or critical.", completion: .list(Logger.Level.names),
+        transform: Logger.Level.argument)
     var logLevel: Logger.Level = .info
 
     @Option(help: "The format of the log, which goes to standard error.")
@@ -87,10 +91,10 @@ struct NodeOptions: ParsableArguments {
     }
 }
 
-extension Logger.Level: @retroactive ExpressibleByArgument {
+extension Logger.Level {
     /// It also takes the names that Temporal's server has.
-    public init?(argument: String) {
+    static func argument(_ text: String) throws -> Self {
         let synonyms = ["warn": "warning", "fatal": "critical", "never": "critical"]
-        self.init(rawValue: synonyms[Spelling.key(argument)] ?? Spelling.key(argument))
+        return try choice(synonyms[Spelling.key(text)] ?? text)
     }
 }

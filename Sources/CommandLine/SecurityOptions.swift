@@ -9,10 +9,14 @@ struct SecurityOptions: ParsableArguments {
     @Option(help: ArgumentHelp(TLSHelp.key), completion: .file()) var tlsKey: String?
     @Option(help: ArgumentHelp(TLSHelp.trusted), completion: .file()) var tlsCA: String?
 
-    @Option(help: "Whether clients need certificates of --tls-ca: none, optional or required.")
+    @Option(
+        help: "Whether clients need certificates of --tls-ca: none, optional or required.",
+        completion: .list(TLSClientAuthentication.names), transform: TLSClientAuthentication.choice)
     var tlsClientAuth: TLSClientAuthentication = .none
 
-    @Option(help: "PEM file of the certificate for connections between nodes. All nodes need one of --peer-tls-ca.", completion: .file())
+    @Option(
+        help: "PEM file of the certificate for connections between nodes. All nodes need one of --peer-tls-ca.",
+        completion: .file())
     var peerTLSCert: String?
 
     @Option(help: "PEM file of the key of --peer-tls-cert.", completion: .file())
@@ -20,7 +24,8 @@ struct SecurityOptions: ParsableArguments {
 
     @Option(
         name: .customLong("peer-tls-ca"),
-        help: "PEM file of the CA of nodes. Whoever has a certificate of this CA is accepted as a node.", completion: .file())
+        help: "PEM file of the CA of nodes. Whoever has a certificate of this CA is accepted as a node.",
+        completion: .file())
     var peerTLSCA: String?
 
     @Option(help: "File with a secret that all nodes share, as an alternative to --peer-tls-cert.", completion: .file())
@@ -35,10 +40,12 @@ struct SecurityOptions: ParsableArguments {
     @Option(help: "The audience that JWTs must have. May be repeated: one of them.")
     var oidcAudience: [String] = []
 
-    @Option(help: "File with the public keys of JWTs, as a JWK set. Default: those of --oidc-issuer.", completion: .file())
+    @Option(
+        help: "File with the public keys of JWTs, as a JWK set. Default: those of --oidc-issuer.", completion: .file())
     var jwksFile: String?
 
-    @Option(help: "PEM file of the CAs of the provider's certificate. Default: those of the system.", completion: .file())
+    @Option(
+        help: "PEM file of the CAs of the provider's certificate. Default: those of the system.", completion: .file())
     var oidcCA: String?
 
     @Option(help: "The claim with permissions such as shop:write.")
@@ -78,8 +85,4 @@ struct SecurityOptions: ParsableArguments {
         files.jwt.scopes = oidcScope
         return files
     }
-}
-
-extension TLSClientAuthentication: ExpressibleByArgument {
-    public init?(argument: String) { self.init(rawValue: Spelling.key(argument)) }
 }

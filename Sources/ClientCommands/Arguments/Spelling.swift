@@ -34,9 +34,20 @@ package protocol Choice: ExpressibleByArgument, CaseIterable, RawRepresentable w
 
 extension Choice {
     package init?(argument: String) {
-        let key = Spelling.key(argument)
-        guard let choice = Self.allCases.first(where: { Spelling.key($0.rawValue) == key }) else { return nil }
+        guard let choice = try? Self.choice(argument) else { return nil }
         self = choice
+    }
+}
+
+// A public enum cannot be a `Choice`, so its flag uses these directly.
+extension CaseIterable where Self: RawRepresentable, RawValue == String {
+    package static var names: [String] { allCases.map(\.rawValue) }
+
+    package static func choice(_ text: String) throws -> Self {
+        guard let choice = allCases.first(where: { Spelling.key($0.rawValue) == Spelling.key(text) }) else {
+            throw ValidationError("write one of \(names.joined(separator: ", "))")
+        }
+        return choice
     }
 }
 

@@ -67,7 +67,7 @@ extension ScheduleCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             // Standard input may take long, and the schedule must be fresh when it is written back.
-            let arguments: [UInt8]? = input.isGiven ? try input.payloads() : nil
+            let arguments = try input.payloads()
             let read = try await client.call(
                 Temporal.DescribeScheduleRequest(namespace: target.scope.namespace, scheduleID: target.id))
             var schedule = read.schedule ?? .init()
@@ -76,7 +76,7 @@ extension ScheduleCommand {
             var action = schedule.action?.startWorkflow ?? .init()
             if let type { action.workflowType = .init(name: type) }
             if let taskQueue { action.taskQueue = .init(name: taskQueue, kind: .normal) }
-            if let arguments { action.input = arguments }
+            if input.isGiven { action.input = arguments }
             workflow.apply(to: &action)
             schedule.action = .init(startWorkflow: action)
             // The token keeps this update from undoing one that came between the read and the write.

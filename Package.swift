@@ -44,7 +44,7 @@ let imports: KeyValuePairs = [
     "Transfer":
         "Storage Transport Protobuf Messages TemporalMessages EngineMessages OperatorMessages Access ClusterClient ProtoJSON Engine Glibc",
     "ClientCommands":
-        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient Engine Reactor Transfer ArgumentParser FoundationEssentials Glibc",
+        "Storage Transport Protobuf Messages TemporalMessages OperatorMessages Access ClusterClient ProtoJSON Engine Reactor Transfer ArgumentParser FoundationEssentials Glibc",
     "CommandLine":
         "Storage Transport Messages Access ClusterClient Runtime Cluster Archive Node Reactor ObjectStores Raftoral Transfer ClientCommands ArgumentParser Logging FoundationEssentials Glibc Synchronization",
     "Simulator":

@@ -5,10 +5,11 @@ import RaftoralMessages
 
 package struct StatusCommand: ClientCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "status", abstract: "Say whether all is well, or what is stuck and why.",
+        commandName: "status",
+        abstract: "Show the health of the cluster, and which workflows are stuck or have failed.",
         discussion: """
             It covers all namespaces that you may read, unless --namespace names one. The exit code is 0 when all is well, \
-            1 when it reports a problem or a node needs care, and 4 when the cluster does not work.
+            1 when it reports a problem or a node needs attention, and 4 when the cluster does not work.
             """)
 
     @OptionGroup package var options: ClientOptions
@@ -34,45 +35,86 @@ package struct StatusCommand: ClientCommand {
             let time = overview.stateMilliseconds > 1 ? " \(age(overview.stateMilliseconds, now)) ago" : ""
             Console.show("As this node last knew it\(time): \(overview.verdict)")
         } else {
-            Console.show("\((overview.problems.isEmpty ? Health.well : .warning).symbol) \(overview.verdict)")
+            let health: Health = overview.problems.isEmpty && overview.failedCount == 0 ? .well : .warning
+            Console.show("\(health.symbol) \(overview.verdict)")
         }
         if overview.learnsAboutWorkers {
             Console.show("  • The leader is new, and still learns about workers. Queues without one show within 70 s.")
         }
         for problem in overview.problems { show(problem, now) }
         if overview.omittedProblemCount > 0 { Console.out("\nand \(overview.omittedProblemCount) smaller problems") }
+        if !overview.failures.isEmpty { Console.out("\nFailed workflows:") }
+        for group in overview.failures { show(group, now) }
+        if overview.omittedFailureCount > 0 {
+            Console.out("\nand \(overview.omittedFailureCount) more groups of failures")
+        }
         guard !overview.waiting.isEmpty else { return }
         let counts = overview.waiting.map { "\($0.count) \($0.reason.plural)" }.joined(separator: ", ")
-        Console.out("\(overview.problems.isEmpty ? "" : "\n")Waiting normally: \(counts).")
+        Console.out("\(overview.problems.isEmpty && overview.failures.isEmpty ? "" : "\n")Waiting normally: \(counts).")
     }
 
     private func show(_ problem: WorkflowProblem, _ now: Int64) {
-        let option = problem.namespace == defaultNamespace ? "" : " --namespace \(problem.namespace.shellQuoted)"
         let facts = [
-            problem.workflowTypes.joined(separator: ", "), option.isEmpty ? "" : "namespace \(problem.namespace)",
+            problem.workflowTypes.joined(separator: ", "),
+            problem.namespace == defaultNamespace ? "" : "namespace \(problem.namespace)",
             problem.sinceMilliseconds > 0 ? "for \(age(problem.sinceMilliseconds, now))" : "",
             problem.deadlineMilliseconds > now ? "\(age(now, problem.deadlineMilliseconds)) left" : "",
             problem.attempt > 1 ? "attempt \(problem.attempt)" : "",
             problem.buildID.isEmpty ? "" : "began with worker build \(problem.buildID)",
         ]
-        let count = "\(problem.count)"
+        let lines = ["→ \(problem.remedy)"] + problem.commands
+        showGroup("\(problem.count)", problem.summary, example: problem.workflowID, facts: facts, lines)
+    }
+
+    private func show(_ group: FailureGroup, _ now: Int64) {
+        let facts = [
+            group.type, group.namespace == defaultNamespace ? "" : "namespace \(group.namespace)",
+            "last failure \(age(group.lastMilliseconds, now)) ago",
+        ]
+        showGroup(
+            "\(group.isEstimate ? "~" : "")\(group.count)", group.newest.summary, example: group.newest.workflowID,
+            facts: facts,
+            [
+                "→ Fix the cause, then retry from the failed step. This command shows the plan, and --yes runs it:",
+                group.retryCommand,
+            ])
+    }
+
+    private func showGroup(_ count: String, _ title: String, example: String, facts: [String], _ lines: [String]) {
         let indent = String(repeating: " ", count: max(3, count.count) + 2)
         Console.out("")
-        Console.show("\(indent.dropLast(count.count + 2))\(count)  \(problem.summary)")
+        Console.show("\(indent.dropLast(count.count + 2))\(count)  \(title)")
         let parts = [
-            problem.workflowID.isEmpty || problem.count == 1 ? problem.workflowID : "\(problem.workflowID) and others",
+            example.isEmpty || count == "1" ? example : "\(example) and others",
             facts.filter { !$0.isEmpty }.joined(separator: " · "),
         ]
         Console.show(indent + parts.filter { !$0.isEmpty }.joined(separator: ": "))
-        Console.show("\(indent)→ \(problem.remedy)")
-        if problem.reason == .callbackLost {
-            Console.show("\(indent)raftoral webhook resend\(option) --origin \(problem.cause.shellQuoted)")
-        } else if problem.reason == .scheduleStopped {
-            Console.show("\(indent)raftoral schedule describe\(option) \(problem.scheduleID.shellQuoted)")
-        } else if problem.count > 1 {
-            let noun = problem.isOfActivities ? "activity" : problem.isOfOperations ? "operation" : "workflow"
-            Console.show("\(indent)raftoral \(noun) list\(option) --query \(problem.query.shellQuoted)")
+        for line in lines { Console.show(indent + line) }
+    }
+}
+
+extension FailureGroup {
+    fileprivate var retryCommand: String {
+        "\(shellCommand("batch start retry", in: namespace)) --query \(query.shellQuoted) --reason retry"
+    }
+}
+
+extension WorkflowProblem {
+    /// The next steps, for the user to copy.
+    fileprivate var commands: [String] {
+        if reason == .callbackLost {
+            return ["\(shellCommand("webhook resend", in: namespace)) --origin \(cause.shellQuoted)"]
         }
+        if reason == .scheduleStopped { return [shellCommand("schedule describe", in: namespace, about: scheduleID)] }
+        let noun = isOfActivities ? "activity" : isOfOperations ? "operation" : "workflow"
+        guard count > 1 else {
+            return workflowID.isEmpty ? [] : [shellCommand("\(noun) describe", in: namespace, about: workflowID)]
+        }
+        var commands = ["\(noun) list"]
+        if reason == .workflowTaskFails, cause == "non-determinism" {
+            commands.append("batch start reset --reason retry")
+        }
+        return commands.map { "\(shellCommand($0, in: namespace)) --query \(query.shellQuoted)" }
     }
 }
 
@@ -81,15 +123,6 @@ func age(_ earlier: Int64, _ later: Int64) -> String {
     let seconds = max(0, later &- earlier) / 1_000
     let unit = [("d", 86_400), ("h", 3_600), ("m", 60)].first { seconds >= 2 * $0.1 } ?? ("s", Int64(1))
     return "\(seconds / unit.1)\(unit.0)"
-}
-
-extension String {
-    /// One word for a POSIX shell, also for an interactive bash, which expands `!`.
-    fileprivate var shellQuoted: String {
-        if !isEmpty, allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }) { return self }
-        guard unicodeScalars.contains(where: "\"$`\\!".unicodeScalars.contains) else { return "\"\(self)\"" }
-        return "'" + unicodeScalars.map { $0 == "'" ? "'\\''" : String($0) }.joined() + "'"
-    }
 }
 
 extension Health {
@@ -128,6 +161,13 @@ private struct StatusView: Encodable {
         var deadlineMilliseconds: Int64?
     }
 
+    struct Failure: Encodable {
+        var namespace, workflowType, summary, step, cause, workflowID, query, retryCommand: String
+        var count: UInt64
+        var isEstimate: Bool
+        var firstMilliseconds, lastMilliseconds: Int64
+    }
+
     struct Node: Encodable {
         var nodeID: UInt64
         var address, version: String
@@ -139,6 +179,8 @@ private struct StatusView: Encodable {
     var nodes: [Node]
     var runningCount, stuckCount, runningActivityCount, stuckActivityCount: UInt64
     var problems: [Problem]
+    var failures: [Failure]
+    var failedCount: UInt64
     var waiting: [String: UInt64]
     var learnsAboutWorkers: Bool
     var archiveMilliseconds, backupMilliseconds: Int64?
@@ -168,6 +210,15 @@ private struct StatusView: Encodable {
                 sinceMilliseconds: $0.sinceMilliseconds, isOfActivities: $0.isOfActivities,
                 isOfOperations: $0.isOfOperations, scheduleID: $0.scheduleID.isEmpty ? nil : $0.scheduleID,
                 deadlineMilliseconds: $0.deadlineMilliseconds == 0 ? nil : $0.deadlineMilliseconds)
+        }
+        failedCount = overview.failedCount
+        failures = overview.failures.map {
+            Failure(
+                namespace: $0.namespace, workflowType: $0.type, summary: $0.newest.summary, step: $0.newest.step,
+                cause: $0.newest.cause,
+                workflowID: $0.newest.workflowID, query: $0.query, retryCommand: $0.retryCommand, count: $0.count,
+                isEstimate: $0.isEstimate,
+                firstMilliseconds: $0.firstMilliseconds, lastMilliseconds: $0.lastMilliseconds)
         }
         waiting = Dictionary(overview.waiting.map { ($0.reason.name, $0.count) }) { first, _ in first }
     }

@@ -5,34 +5,9 @@ import RaftoralMessages
 import RaftoralTemporalMessages
 
 extension WorkflowCommands {
-    struct Signal: ClientCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Send a signal to a running workflow.",
-            discussion: "The workflow receives the value when it waits for the next signal of this name.")
-
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: RunTarget
-        @Argument(help: "The signal's name.") var name: String
-        @Option(parsing: .unconditional, help: "The value, as JSON. Default: no argument.") var value: String?
-        @Option(help: "An id for this signal. A repetition with the same one has no effect.") var requestID: String = ""
-
-        func validate() throws { _ = try value.map { try WorkflowInput.argument($0) } }
-
-        func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let value = try WorkflowInput.read(value, orFile: nil)
-            try await client.write(
-                SignalWorkflowRequest(
-                    workflowID: target.id,
-                    runID: try await client.shortID(target.run, of: target.id, in: target.namespace), name: name,
-                    value: self.value == nil ? nil : Payload(data: Array(value.text.utf8)),
-                    requestID: requestID.isEmpty ? UUID().uuidString : requestID, namespace: target.namespace))
-            client.report(["workflowID": target.id, "signal": name], "✓ \(target.id) has the signal '\(name)'")
-        }
-    }
-
     struct Cancel: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Ask a running workflow to end.",
+            commandName: "cancel", abstract: "Ask a running workflow to end.",
             discussion: "Its code may undo finished steps first. To end it at once: raftoral workflow terminate.")
 
         @OptionGroup var options: ClientOptions
@@ -51,7 +26,7 @@ extension WorkflowCommands {
 
     struct Terminate: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "End a running workflow at once, on whichever node executes it.",
+            commandName: "terminate", abstract: "End a running workflow at once, on whichever node executes it.",
             discussion: """
                 Its steps are not undone, and its id can be used again. A workflow that has ended stays as it is.
                 """)
@@ -75,17 +50,18 @@ extension WorkflowCommands {
 
     struct Pause: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Hold back the tasks of a workflow.",
-            discussion: "Tasks that workers have already may end. Signals and timers are recorded for later.")
+            commandName: "pause", abstract: "Pause a workflow, so that workers get no new tasks for it.",
+            discussion: "Running tasks can finish. Signals and timers are recorded for later.")
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var target: WorkflowTarget
-        @Option(help: "Why. Stored in the history.") var reason: String = ""
+        @OptionGroup var target: RunTarget
+        @Option(help: "The reason, which is stored in the history.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.write(
                 Temporal.PauseWorkflowExecutionRequest(
-                    namespace: target.scope.name, workflowID: target.id, identity: "raftoral", reason: reason,
+                    namespace: target.scope.name, workflowID: target.id,
+                    runID: try await client.execution(target).runID, identity: "raftoral", reason: reason,
                     requestID: UUID().uuidString))
             client.report(["workflowID": target.id], "✓ \(target.id) is paused")
         }
@@ -93,16 +69,17 @@ extension WorkflowCommands {
 
     struct Unpause: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Let a paused workflow continue.")
+            commandName: "unpause", abstract: "Resume a paused workflow.", aliases: ["resume"])
 
         @OptionGroup var options: ClientOptions
-        @OptionGroup var target: WorkflowTarget
-        @Option(help: "Why. Stored in the history.") var reason: String = ""
+        @OptionGroup var target: RunTarget
+        @Option(help: "The reason, which is stored in the history.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             try await client.write(
                 Temporal.UnpauseWorkflowExecutionRequest(
-                    namespace: target.scope.name, workflowID: target.id, identity: "raftoral", reason: reason,
+                    namespace: target.scope.name, workflowID: target.id,
+                    runID: try await client.execution(target).runID, identity: "raftoral", reason: reason,
                     requestID: UUID().uuidString))
             client.report(["workflowID": target.id], "✓ \(target.id) continues")
         }
@@ -110,7 +87,7 @@ extension WorkflowCommands {
 
     struct Delete: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Remove a run of a workflow with its history.",
+            commandName: "delete", abstract: "Remove a run of a workflow with its history.",
             discussion: "A run that has not ended is terminated first. Other runs of the same id stay.")
 
         @OptionGroup var options: ClientOptions

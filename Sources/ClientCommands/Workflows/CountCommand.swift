@@ -6,7 +6,7 @@ import RaftoralTemporalMessages
 extension WorkflowCommands {
     struct Count: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Count the runs of workflows.",
+            commandName: "count", abstract: "Count the runs of workflows.",
             discussion:
                 "For example: raftoral workflow count --query \"WorkflowType = 'order' GROUP BY ExecutionStatus\"")
 

@@ -1,6 +1,9 @@
 import FoundationEssentials
 import RaftoralBase
+import RaftoralEngine
 import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
 
 /// The two ids of a run. Text shows the UUID, as the SDKs and the web UI do. JSON has both.
 struct RunNames: CustomStringConvertible {
@@ -60,5 +63,44 @@ extension ClusterClient {
         guard let run else { return nil }
         if let id = RunID(run) { return id }
         return try await resolve(run, of: workflow, in: namespace).id
+    }
+}
+
+// Temporal's API knows runs only by their UUIDs.
+extension ClusterClient {
+    /// Without a run, the result stands for whichever run is the newest at the time of each call.
+    func execution(_ run: String?, of workflow: String, in namespace: String) async throws(ClientFailure)
+        -> Temporal.WorkflowExecution
+    {
+        guard let run else { return .init(workflowID: workflow) }
+        if UUID(uuidString: run) != nil { return .init(workflowID: workflow, runID: run.lowercased()) }
+        let uuid = try await describe(run, of: workflow, in: namespace).summary.runUUID
+        guard !uuid.isEmpty else {
+            throw ClientFailure("the node is too old to take a short run id here: give the UUID")
+        }
+        return .init(workflowID: workflow, runID: uuid)
+    }
+
+    func execution(_ target: RunTarget) async throws(ClientFailure) -> Temporal.WorkflowExecution {
+        try await execution(target.run, of: target.id, in: target.namespace)
+    }
+
+    /// Always names a run, so that several calls reach the same one.
+    func pinnedExecution(_ target: RunTarget) async throws(ClientFailure) -> Temporal.WorkflowExecution {
+        let run = try await execution(target)
+        return try await details(of: run, in: target.scope).workflowExecutionInfo?.execution ?? run
+    }
+
+    func details(of run: Temporal.WorkflowExecution, in scope: NamespaceOption) async throws(ClientFailure)
+        -> Temporal.DescribeWorkflowExecutionResponse
+    {
+        try await call(Temporal.DescribeWorkflowExecutionRequest(namespace: scope.name, execution: run))
+    }
+
+    func refuseSwift(_ target: RunTarget, _ reason: String) async throws(ClientFailure) {
+        let info = try await details(of: try await execution(target), in: target.scope).workflowExecutionInfo
+        if info?.taskQueue == Execution.functionQueue {
+            throw ClientFailure("\(target.id) is a Swift workflow: \(reason).")
+        }
     }
 }

@@ -43,8 +43,10 @@ struct SummaryView: Encodable {
     var checkpointCount: UInt32
     var stalled: String
     var wait: WaitView?
+    var failure: String?
 
-    init(_ summary: WorkflowSummary, _ wait: RunWait?) {
+    init(_ summary: WorkflowSummary, _ wait: RunWait?, _ failure: RunFailure?) {
+        self.failure = failure?.summary
         self.wait = wait.map(WaitView.init)
         workflowID = summary.workflowID
         runID = summary.runID.description
@@ -91,9 +93,14 @@ struct WorkflowView: Encodable {
     var cancelLogIndex: UInt64
     var cancelReason: String
     var checkpoints: [Checkpoint]
+    var pendingActivities: [PendingActivityView]
+    var memo, searchAttributes: [String: ActivityView.Value]
 
-    init(_ answer: DescribeWorkflowResponse, _ wait: RunWait?) {
-        summary = SummaryView(answer.summary, wait)
+    init(_ answer: DescribeWorkflowResponse, _ summary: SummaryView, _ activities: [PendingActivityView]) {
+        self.summary = summary
+        pendingActivities = activities
+        memo = answer.memo.mapValues { ActivityView.Value(payload: $0) }
+        searchAttributes = answer.searchAttributes.mapValues { ActivityView.Value(payload: $0) }
         input = answer.input.map(payloadText)
         inputJSON = EmbeddedJSON(answer.input)
         arguments = answer.arguments.map(payloadText)

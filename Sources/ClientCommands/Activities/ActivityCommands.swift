@@ -7,17 +7,19 @@ import RaftoralTemporalMessages
 /// `raftoral activity …`, by the calls of Temporal's API.
 package struct ActivityCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "activity", abstract: "Start and manage activities without a workflow.",
+        commandName: "activity", abstract: "Manage standalone activities and the activities of workflows.",
+        discussion:
+            "With --workflow, the commands pause, unpause, reset and update act on the activities of that workflow.",
         subcommands: [
             Start.self, Result.self, Describe.self, List.self, Count.self, Cancel.self, Terminate.self, Pause.self,
-            Unpause.self, Reset.self, Delete.self,
+            Unpause.self, Reset.self, Update.self, Delete.self,
         ])
 
     package init() {}
 
     struct Target: ParsableArguments {
         @Argument(help: "The activity's id.") var id: String
-        @Option(name: .customLong("run"), help: "The run's id. Default: the newest run.") var runID: String = ""
+        @Option(name: .run, help: "The run's id. Default: the newest run.") var runID: String = ""
         @OptionGroup var scope: NamespaceOption
 
         func send(_ request: some MethodRequest, _ outcome: String, _ client: ClusterClient) async throws(ClientFailure)
@@ -29,38 +31,38 @@ package struct ActivityCommand: ParsableCommand {
 
     struct Start: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Start an activity.",
+            commandName: "start", abstract: "Start a standalone activity. By default, an attempt may take 10 minutes.",
             discussion:
                 "For example: raftoral activity start --type resize --task-queue images --input '\"a.png\"' --wait")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
         @Option(help: "The type of the activity.") var type: String
-        @Option(help: "The task queue of its workers.") var taskQueue: String
         @Option(help: "Its id. Default: a new one.") var id: String?
-        @Option(parsing: .unconditional, help: "The input, as JSON.") var input: String?
-        @Option(help: "A file with the input, as JSON; - for standard input.") var inputFile: String?
-        @Option(help: "The time for one attempt. (default: 10m)", transform: TimeSpan.argument)
-        var attemptTimeout: TimeSpan?
-        @Option(help: "Attempts after which it has failed. Default: no limit.") var attempts: Int32?
-        @Option(help: "No worker gets it before this time has passed.", transform: TimeSpan.argument)
+        @OptionGroup var arguments: InputOptions
+        @OptionGroup var settings: ActivitySettings
+        @Option(help: .duration("Wait this long before the first attempt."), transform: TimeSpan.precise)
         var delay: TimeSpan?
-        @Option(help: "From 1 (first) to 5 (last). (default: 3)") var priority: Int32?
         @Flag(help: "Wait for the result and print it.") var wait = false
 
-        func validate() throws { try WorkflowInput.validate(input, orFile: inputFile) }
+        func validate() throws {
+            if settings.taskQueue == nil {
+                throw ValidationError("Missing expected argument '--task-queue <task-queue>'")
+            }
+        }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var request = Temporal.StartActivityExecutionRequest(
+            let values = settings.values()
+            let request = Temporal.StartActivityExecutionRequest(
                 namespace: scope.name, requestID: UUID().uuidString, activityID: id ?? UUID().uuidString.lowercased(),
-                activityType: .init(name: type), taskQueue: .init(name: taskQueue, kind: .normal),
-                startToCloseTimeout: .init(seconds: attemptTimeout?.seconds ?? 600),
-                retryPolicy: attempts.map { .init(maximumAttempts: $0) },
-                priority: priority.map { Temporal.Priority(priorityKey: $0).encoded() } ?? [],
-                startDelay: delay.map { .init(seconds: $0.seconds) })
-            if input != nil || inputFile != nil {
-                request.input = try WorkflowInput.payloads(input, orFile: inputFile)
-            }
+                activityType: .init(name: type), taskQueue: values.taskQueue,
+                scheduleToCloseTimeout: values.scheduleToCloseTimeout,
+                scheduleToStartTimeout: values.scheduleToStartTimeout,
+                startToCloseTimeout: values.startToCloseTimeout ?? values.scheduleToCloseTimeout
+                    ?? Temporal.Duration(seconds: 600),
+                heartbeatTimeout: values.heartbeatTimeout, retryPolicy: values.retryPolicy,
+                input: try arguments.payloads(),
+                priority: values.priority ?? [], startDelay: delay?.duration)
             let (id, runID) = (request.activityID, try await client.write(request).runID)
             if !wait || options.output == .table {
                 client.report(["activityID": id, "runID": runID], "▶ \(id), run \(runID)")
@@ -71,7 +73,7 @@ package struct ActivityCommand: ParsableCommand {
 
     struct Result: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Wait for the end of an activity and print its result.")
+            commandName: "result", abstract: "Wait for the end of an activity and print its result.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -82,7 +84,8 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Show an activity, and why it waits.")
+        static let configuration = CommandConfiguration(
+            commandName: "describe", abstract: "Show an activity, and why it waits.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -95,7 +98,8 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "List activities: the open ones first, newest first.")
+        static let configuration = CommandConfiguration(
+            commandName: "list", abstract: "List standalone activities: the open ones first, newest first.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
@@ -122,7 +126,7 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Count: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Count activities.")
+        static let configuration = CommandConfiguration(commandName: "count", abstract: "Count activities.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
@@ -138,11 +142,11 @@ package struct ActivityCommand: ParsableCommand {
 
     struct Cancel: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Cancel an activity. A running attempt is asked to end.")
+            commandName: "cancel", abstract: "Cancel an activity. A running attempt is asked to end.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
-        @Option(help: "Why.") var reason: String = ""
+        @Option(help: "The reason, which is stored with the activity.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.RequestCancelActivityExecutionRequest(
@@ -153,11 +157,11 @@ package struct ActivityCommand: ParsableCommand {
     }
 
     struct Terminate: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "End an activity at once.")
+        static let configuration = CommandConfiguration(commandName: "terminate", abstract: "End an activity at once.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
-        @Option(help: "Why.") var reason: String = ""
+        @Option(help: "The reason, which is stored with the activity.") var reason: String = ""
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let request = Temporal.TerminateActivityExecutionRequest(
@@ -167,49 +171,9 @@ package struct ActivityCommand: ParsableCommand {
         }
     }
 
-    struct Pause: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Let no further attempt of an activity begin.")
-
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
-
-        func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let request = Temporal.PauseActivityExecutionRequest(
-                namespace: target.scope.name, activityID: target.id, runID: target.runID, identity: "raftoral",
-                requestID: UUID().uuidString)
-            try await target.send(request, "is paused", client)
-        }
-    }
-
-    struct Unpause: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Let a paused activity continue.")
-
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
-
-        func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let request = Temporal.UnpauseActivityExecutionRequest(
-                namespace: target.scope.name, activityID: target.id, runID: target.runID, requestID: UUID().uuidString)
-            try await target.send(request, "continues", client)
-        }
-    }
-
-    struct Reset: ClientCommand {
-        static let configuration = CommandConfiguration(abstract: "Try an activity again now, from its first attempt.")
-
-        @OptionGroup var options: ClientOptions
-        @OptionGroup var target: Target
-
-        func run(_ client: ClusterClient) async throws(ClientFailure) {
-            let request = Temporal.ResetActivityExecutionRequest(
-                namespace: target.scope.name, activityID: target.id, runID: target.runID, requestID: UUID().uuidString)
-            try await target.send(request, "is reset", client)
-        }
-    }
-
     struct Delete: ClientCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Terminate an activity unless it has ended, and remove it.")
+            commandName: "delete", abstract: "Terminate an activity unless it has ended, and remove it.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target

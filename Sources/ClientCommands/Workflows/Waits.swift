@@ -10,8 +10,10 @@ struct Waits {
 
     subscript(runID: String) -> RunWait? { byRun[runID] }
 
-    /// Raftoral's own API has a paused run as a running one.
-    func status(of run: WorkflowSummary) -> String { self[run]?.reason == .workflowPaused ? "paused" : "\(run.status)" }
+    /// Raftoral's own API has a paused run as a running one, and a continued run as a completed one.
+    func status(of run: WorkflowSummary) -> String {
+        self[run]?.reason == .workflowPaused ? "paused" : run.isContinued ? "continuedAsNew" : "\(run.status)"
+    }
 
     func text(of wait: RunWait) -> String {
         if wait.isStuck { return "▲ stuck: \(wait.summary)" }
@@ -42,6 +44,13 @@ extension ClusterClient {
     /// None if the node runs an earlier release, or the caller's role is for another service.
     func waits(of runs: [WorkflowSummary], in namespace: String) async -> Waits {
         await waits(ofRuns: runs.filter { !$0.status.isEnded }.map(\.runID.description), in: namespace)
+    }
+
+    /// Why runs have failed, by their short ids. The result is empty in the same cases as that of `waits`.
+    func failures(of runs: [WorkflowSummary], in namespace: String) async -> [String: RunFailure] {
+        let ids = runs.filter { $0.status.isEnded && $0.status != .completed }.map(\.runID.description)
+        let answer = ids.isEmpty ? nil : try? await call(GetFailuresRequest(namespace: namespace, runIDs: ids))
+        return Dictionary((answer?.failures ?? []).map { ($0.runID, $0) }) { first, _ in first }
     }
 
     func waits(ofRuns ids: [String], in namespace: String) async -> Waits {

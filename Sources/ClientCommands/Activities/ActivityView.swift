@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralOperatorMessages
 import RaftoralTemporalMessages
 
-/// An activity without a workflow as commands print it. A list has no attempt, no payloads and no failures.
+/// A standalone activity as commands print it. A list has no attempt, no payloads and no failures.
 struct ActivityView: Encodable {
     var activityID, runID, type, taskQueue, status: String
     var startedMilliseconds, endedMilliseconds: Int64

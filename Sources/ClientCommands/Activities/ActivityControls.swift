@@ -1,0 +1,175 @@
+import ArgumentParser
+import FoundationEssentials
+import RaftoralBase
+import RaftoralOperatorMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+extension ActivityCommand {
+    /// A standalone activity, or pending activities of a workflow.
+    struct Selection: ParsableArguments {
+        struct Match {
+            var id, runID: String
+            var type = ""
+            var priority: [UInt8] = []
+        }
+
+        private struct View: Encodable {
+            var workflowID: String
+            var activityIDs: [String]
+        }
+
+        @Argument(help: "The activity's id. Optional if the workflow has only one pending activity.") var id: String?
+        @Option(
+            name: [.long, .customLong("workflow-id")],
+            help: "The activity's workflow. Omit it for a standalone activity.")
+        var workflow: String = ""
+        @Option(
+            name: [.long, .customLong("activity-type")],
+            help: "Instead of an id: the workflow's pending activities of this type.")
+        var type: String?
+        @Option(name: .run, help: "The run's id. Default: the newest run.") var run: String?
+        @OptionGroup var scope: NamespaceOption
+
+        func validate() throws {
+            if id == nil, workflow.isEmpty {
+                throw ValidationError("Give the id of a standalone activity, or --workflow.")
+            }
+            if id != nil, type != nil { throw ValidationError("Give an activity id or --type, not both.") }
+        }
+
+        func send<Request: MethodRequest>(_ outcome: String, _ client: ClusterClient, _ request: (Match) -> Request)
+            async throws(ClientFailure)
+        {
+            if workflow.isEmpty, let id {
+                try await client.write(request(try await standalone(id, client)))
+                return client.report(["activityID": id], "activity \(id) \(outcome)")
+            }
+            let matches = try await pending(client)
+            var changed: [String] = []
+            for match in matches {
+                do throws(ClientFailure) {
+                    try await client.write(request(match))
+                } catch {
+                    guard error.exit == .notFound, matches.count > 1 else { throw error }
+                    Console.error("! activity \(match.id) has already ended".escapingControls())
+                    continue
+                }
+                changed.append(match.id)
+                if client.options.output == .table {
+                    Console.show("activity \(match.id) (\(match.type)) of \(workflow) \(outcome)")
+                }
+            }
+            if client.options.output == .json { Console.json(View(workflowID: workflow, activityIDs: changed)) }
+        }
+
+        private func standalone(_ id: String, _ client: ClusterClient) async throws(ClientFailure) -> Match {
+            do throws(ClientFailure) {
+                let answer = try await client.call(
+                    Temporal.DescribeActivityExecutionRequest(namespace: scope.name, activityID: id, runID: run ?? ""))
+                return Match(id: id, runID: answer.runID, priority: answer.info?.priority ?? [])
+            } catch {
+                throw error.exit == .notFound ? error.adding("For an activity of a workflow, give --workflow.") : error
+            }
+        }
+
+        private func pending(_ client: ClusterClient) async throws(ClientFailure) -> [Match] {
+            let details = try await client.details(
+                of: try await client.execution(run, of: workflow, in: scope.namespace), in: scope)
+            let runID = details.workflowExecutionInfo?.execution?.runID ?? ""
+            let all = details.pendingActivities.map {
+                Match(id: $0.activityID, runID: runID, type: $0.activityType?.name ?? "", priority: $0.priority ?? [])
+            }
+            guard !all.isEmpty else { throw ClientFailure("\(workflow) has no pending activity.", .notFound) }
+            let known =
+                "Pending: "
+                + shortened(all.map { "id \($0.id) (type \($0.type))" }.joined(separator: ", "), byteCountMax: 400)
+            guard let wanted = id ?? type else {
+                if all.count == 1 { return all }
+                throw ClientFailure("\(workflow) has \(all.count) pending activities. Give an id or --type.").adding(
+                    known)
+            }
+            let matches = all.filter { (id == nil ? $0.type : $0.id).isExactly(wanted) }
+            guard matches.isEmpty else { return matches }
+            throw ClientFailure(
+                "\(workflow) has no pending activity with the \(id == nil ? "type" : "id") '\(wanted)'.", .notFound
+            ).adding(known)
+        }
+    }
+
+    struct Pause: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "pause", abstract: "Pause an activity, so that no new attempt starts.")
+
+        @OptionGroup var target: Selection
+        @Option(help: "The reason for the pause.") var reason: String = ""
+        @OptionGroup var options: ClientOptions
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await target.send("is paused", client) {
+                Temporal.PauseActivityExecutionRequest(
+                    namespace: target.scope.name, workflowID: target.workflow, activityID: $0.id, runID: $0.runID,
+                    identity: "raftoral", reason: reason, requestID: UUID().uuidString)
+            }
+        }
+    }
+
+    struct Unpause: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "unpause", abstract: "Resume a paused activity.", aliases: ["resume"])
+
+        @OptionGroup var target: Selection
+        @Option(help: "The reason for resuming it.") var reason: String = ""
+        @OptionGroup var options: ClientOptions
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await target.send("continues", client) {
+                Temporal.UnpauseActivityExecutionRequest(
+                    namespace: target.scope.name, workflowID: target.workflow, activityID: $0.id, runID: $0.runID,
+                    identity: "raftoral", reason: reason, requestID: UUID().uuidString)
+            }
+        }
+    }
+
+    struct Reset: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "reset", abstract: "Retry an activity now, and count its attempts from 1.")
+
+        @OptionGroup var target: Selection
+        @Flag(help: "Do not resume the activity if it is paused.") var keepPaused = false
+        @Flag(help: "Discard the details of its last heartbeat.") var resetHeartbeat = false
+        @OptionGroup var options: ClientOptions
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await target.send("is reset", client) {
+                Temporal.ResetActivityExecutionRequest(
+                    namespace: target.scope.name, workflowID: target.workflow, activityID: $0.id, runID: $0.runID,
+                    identity: "raftoral", keepPaused: keepPaused, requestID: UUID().uuidString,
+                    resetHeartbeat: resetHeartbeat)
+            }
+        }
+    }
+
+    struct Update: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "update", abstract: "Change the task queue, timeouts or retries of an activity.",
+            discussion: "Options that you do not give keep their values. A timeout of 0s removes that timeout.",
+            aliases: ["update-options"])
+
+        @OptionGroup var target: Selection
+        @OptionGroup var settings: ActivitySettings
+        @Flag(help: "Restore the options that the activity started with.") var restoreOptions = false
+        @OptionGroup var options: ClientOptions
+
+        func validate() throws { try settings.validateChange(restores: restoreOptions) }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await target.send("is updated", client) {
+                Temporal.UpdateActivityExecutionOptionsRequest(
+                    namespace: target.scope.name, workflowID: target.workflow, activityID: $0.id, runID: $0.runID,
+                    identity: "raftoral", activityOptions: restoreOptions ? nil : settings.values(keeping: $0.priority),
+                    updateMask: settings.mask, restoreOriginal: restoreOptions, requestID: UUID().uuidString)
+            }
+        }
+    }
+}

@@ -1,0 +1,92 @@
+import ArgumentParser
+import RaftoralBase
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+/// `raftoral batch …`, by the calls of Temporal's API.
+package struct BatchCommand: ParsableCommand {
+    package static let configuration = CommandConfiguration(
+        commandName: "batch", abstract: "Act on many workflows at once.",
+        discussion: "A batch job runs in the cluster, continues after a leader change, and acts once on each workflow.",
+        subcommands: [Start.self, Describe.self, List.self, Stop.self])
+
+    package init() {}
+
+    struct Describe: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "describe", abstract: "Show the progress of a batch job.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+        @Argument(help: "The job's id.") var job: String
+        @Flag(help: "Show the progress until the job has ended.") var wait = false
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await client.show(job: job, in: scope, waits: wait)
+        }
+    }
+
+    struct List: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "list", abstract: "List the batch jobs, the newest first.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = Temporal.ListBatchOperationsRequest(namespace: scope.name, pageSize: .max)
+            let jobs = try await client.call(request).operationInfo.map {
+                ["job": $0.jobID, "action": "\($0.operationType)", "state": "\($0.state)"]
+            }
+            client.list("jobs", jobs, ["JOB", "ACTION", "STATE"]) { job in
+                ["job", "action", "state"].map { job[$0] ?? "" }
+            }
+        }
+    }
+
+    struct Stop: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "stop", abstract: "Stop a batch job. What it has done stays done.")
+
+        @OptionGroup var options: ClientOptions
+        @OptionGroup var scope: NamespaceOption
+        @Argument(help: "The job's id.") var job: String
+        @Option(help: "The reason, which is stored with the job.") var reason: String
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = Temporal.StopBatchOperationRequest(
+                namespace: scope.name, jobID: job, reason: reason, identity: "raftoral")
+            try await client.write(request)
+            try await client.show(job: job, in: scope, waits: false)
+        }
+    }
+}
+
+extension ClusterClient {
+    func show(job: String, in scope: NamespaceOption, waits: Bool) async throws(ClientFailure) {
+        let request = Temporal.DescribeBatchOperationRequest(namespace: scope.name, jobID: job)
+        var view = JobView(try await call(request))
+        for round in 0... {
+            guard waits, view.state == "running" else { break }
+            if round % 10 == 0 { Console.error(view.line.escapingControls()) }
+            await pause(.milliseconds(200))
+            view = JobView(try await call(request))
+        }
+        report(view, view.line)
+        guard waits, view.state == "failed" || view.failed > 0 else { return }
+        throw ClientFailure("The batch job has not acted on all runs: \(view.reason)")
+    }
+}
+
+private struct JobView: Encodable {
+    var job, action, state, reason, query: String
+    var total, completed, failed: Int64
+
+    init(_ answer: Temporal.DescribeBatchOperationResponse) {
+        (job, action, state) = (answer.jobID, "\(answer.operationType)", "\(answer.state)")
+        (reason, query, total) = (answer.reason, answer.query, answer.totalOperationCount)
+        (completed, failed) = (answer.completeOperationCount, answer.failureOperationCount)
+    }
+
+    var line: String { "batch job \(job): \(state); \(completed) of \(total) runs done, \(failed) failed; \(reason)" }
+}

@@ -1,0 +1,33 @@
+import RaftoralMessages
+
+/// What a batch retry would do. The cluster examines only the first runs of a large job.
+struct BatchPlanView: Encodable {
+    var query: String
+    var count, repairableCount: UInt64
+    var repeatedSteps: [RepeatedStepView]
+    var warnings: [String]
+    var plans: [ResetView]
+
+    init(_ answer: PlanBatchRepairResponse, _ request: PlanBatchRepairRequest) {
+        (query, count, repairableCount, warnings) = (
+            request.query, answer.count, answer.repairableCount, answer.warnings
+        )
+        repeatedSteps = answer.repeatedSteps.map(RepeatedStepView.init)
+        plans = answer.plans.map(ResetView.init)
+        if !request.allowsRepeats, answer.plans.contains(where: \.needsRepeats) {
+            warnings.append("To include the runs in which completed steps must run again, add --allow-repeats.")
+        }
+    }
+
+    var lines: [String] {
+        guard !plans.isEmpty else { return [] }
+        let sample =
+            UInt64(plans.count) < count ? "the first \(plans.count) runs (\(count) match)" : "\(plans.count) runs"
+        var lines = ["\(repairableCount) of \(sample) can be retried from the failed step."]
+        if repairableCount > 0 { lines += RepeatedStepView.lines(repeatedSteps) }
+        let skipped = plans.compactMap { plan in plan.obstacle.map { "Skips \(plan.workflowID): \($0)" } }
+        lines += skipped.prefix(5)
+        if skipped.count > 5 { lines.append("Skips \(skipped.count - 5) more. --dry-run --output json lists them.") }
+        return lines + warnings.map { "▲ \($0)" }
+    }
+}

@@ -1,0 +1,189 @@
+import ArgumentParser
+import FoundationEssentials
+import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+extension BatchCommand {
+    enum Action: String, Choice {
+        case terminate, cancel, signal, delete, retry, reset
+        case resetToFirstTask = "reset-to-first-task"
+        case resetToLastTask = "reset-to-last-task"
+        case pauseActivities = "pause-activities"
+        case unpauseActivities = "unpause-activities"
+        case resetActivities = "reset-activities"
+        case updateActivities = "update-activities"
+
+        var isRepair: Bool { self == .retry || self == .reset }
+    }
+
+    struct Start: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "start", abstract: "Start a batch job.",
+            discussion: """
+                'retry', also called 'reset', continues each run from its own failed step. Examples:
+                  raftoral batch start retry -q "ExecutionStatus = 'Failed'" --dry-run
+                  raftoral batch start cancel -q "WorkflowType = 'Import'" --reason old --yes
+                """)
+
+        @Argument(help: "What to do to each workflow.") var action: Action
+        @Option(name: .shortAndLong, help: "The runs that match this list filter.") var query: String = ""
+        @Option(help: "Instead, the newest run of this workflow. May be repeated.") var id: [String] = []
+        @Option(help: "The reason, which is stored with the job. Required with --yes.") var reason: String = ""
+        @Flag(help: "Show what the job would do, and change nothing.") var dryRun = false
+        @Flag(name: .shortAndLong, help: "Confirm the job. Without it, nothing is changed.") var yes = false
+        @Flag(help: "Show the progress until the job has ended.") var wait = false
+        @Option(help: "Runs per second. (default: 500)", transform: Spelling.rate) var rate: Float?
+        @Option(help: "An id for the job. Repeating it starts no second job.") var job: String?
+        @Flag(help: "For retry: include runs in which completed steps must run again.") var allowRepeats = false
+        @Option(help: "The name of the signal.") var signal: String = ""
+        @OptionGroup var arguments: InputOptions
+        @Flag(help: "Terminate, cancel or delete standalone activities instead of workflows.") var activities = false
+        @Option(help: "For the actions on activities: only those of this type.") var activityType: String?
+        @Flag(help: "For reset-activities: do not resume paused activities.") var keepPaused = false
+        @Flag(help: "For update-activities: restore the original options.") var restoreOptions = false
+        @OptionGroup var scope: NamespaceOption
+        @OptionGroup(title: "Options for update-activities") var settings: ActivitySettings
+        @OptionGroup var options: ClientOptions
+
+        func validate() throws {
+            guard query.isEmpty != id.isEmpty else { throw ValidationError("Give either --query or --id.") }
+            if yes, !dryRun, reason.isEmpty { throw ValidationError("Missing expected argument '--reason <reason>'") }
+            if action == .signal, signal.isEmpty { throw ValidationError("The action 'signal' needs --signal.") }
+            // An unset shell variable must not widen the job to all activities.
+            if activityType == "" { throw ValidationError("--activity-type is empty. Omit it to select all types.") }
+            try allow("--activities", activities, for: .terminate, .cancel, .delete)
+            try allow("--signal or --input", !signal.isEmpty || arguments.isGiven, for: .signal)
+            try allow("--allow-repeats", allowRepeats, for: .retry, .reset)
+            try allow("--keep-paused", keepPaused, for: .resetActivities)
+            try allow(
+                "--activity-type", activityType != nil, for: .pauseActivities, .unpauseActivities, .resetActivities,
+                .updateActivities)
+            try allow(
+                "activity options such as --task-queue", settings.mask != nil || restoreOptions, for: .updateActivities)
+            if action == .updateActivities { try settings.validateChange(restores: restoreOptions) }
+        }
+
+        private func allow(_ flag: String, _ isGiven: Bool, for actions: Action...) throws {
+            guard isGiven, !actions.contains(action) else { return }
+            throw ValidationError("Use \(flag) only with: \(actions.map(\.rawValue).joined(separator: ", ")).")
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            guard yes, !dryRun else { return try await preview(client) }
+            let job = job ?? UUID().uuidString.lowercased()
+            if let operation = try operation() {
+                try await client.write(
+                    Temporal.StartBatchOperationRequest(
+                        namespace: scope.name, visibilityQuery: query, jobID: job, reason: reason,
+                        executions: id.map { .init(workflowID: $0) }, maxOperationsPerSecond: rate ?? 0,
+                        operation: operation))
+            } else if action.isRepair {
+                let plan = try await planRepair(client)
+                if options.output == .table { plan.lines.forEach(Console.show) }
+                try await client.write(
+                    StartBatchRepairRequest(
+                        namespace: scope.name, query: plan.query, allowsRepeats: allowRepeats, jobID: job,
+                        reason: reason,
+                        identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
+            } else {
+                try await client.write(
+                    StartBatchPauseRequest(
+                        namespace: scope.name, query: try await filter(client), activityType: activityType ?? "",
+                        jobID: job,
+                        reason: reason, identity: "raftoral", runsPerSecond: Double(rate ?? 0)))
+            }
+            try await client.show(job: job, in: scope, waits: wait)
+        }
+
+        private func preview(_ client: ClusterClient) async throws(ClientFailure) {
+            let count: Int64
+            if action.isRepair {
+                let plan = try await planRepair(client)
+                if options.output == .json { Console.json(plan) } else { plan.lines.forEach(Console.show) }
+                count = Int64(clamping: plan.count)
+            } else {
+                count = id.isEmpty ? try await matchCount(client) : Int64(Set(id).count)
+                if dryRun, options.output == .json { Console.json(["count": count]) }
+            }
+            let noun = action == .resetToFirstTask || action == .resetToLastTask ? "workflow" : "run"
+            let sentence = "\(count) \(noun)\(count == 1 ? " matches" : "s match"), and nothing was done."
+            guard dryRun else {
+                throw ClientFailure("\(sentence) Confirm the job with --yes\(reason.isEmpty ? " and --reason" : "").")
+            }
+            if options.output == .table { Console.out(sentence) }
+        }
+
+        private func planRepair(_ client: ClusterClient) async throws(ClientFailure) -> BatchPlanView {
+            let request = PlanBatchRepairRequest(
+                namespace: scope.name, query: try await filter(client), allowsRepeats: allowRepeats)
+            return BatchPlanView(try await client.call(request), request)
+        }
+
+        /// Raftoral's own jobs take a filter, and no list of ids.
+        private func filter(_ client: ClusterClient) async throws(ClientFailure) -> String {
+            var runs: [String] = []
+            for workflow in id {
+                let newest = try await client.details(of: .init(workflowID: workflow), in: scope)
+                runs.append("'\(newest.workflowExecutionInfo?.execution?.runID ?? "")'")
+            }
+            return runs.isEmpty ? query : "RunId IN (\(runs.joined(separator: ", ")))"
+        }
+
+        /// Returns nil for the jobs that Temporal's API lacks.
+        private func operation() throws(ClientFailure) -> Temporal.StartBatchOperationRequest.Operation? {
+            let (identity, type) = ("raftoral", activityType ?? "")
+            switch action {
+            case .terminate where activities: return .terminateActivitiesOperation(.init(identity: identity))
+            case .cancel where activities: return .cancelActivitiesOperation(.init(identity: identity))
+            case .delete where activities: return .deleteActivitiesOperation(.init())
+            case .terminate: return .terminationOperation(.init(identity: identity))
+            case .cancel: return .cancellationOperation(.init(identity: identity))
+            case .delete: return .deletionOperation(.init(identity: identity))
+            case .resetToFirstTask: return .resetOperation(.init(resetType: .firstWorkflowTask, identity: identity))
+            case .resetToLastTask: return .resetOperation(.init(resetType: .lastWorkflowTask, identity: identity))
+            case .retry, .reset, .pauseActivities: return nil
+            case .unpauseActivities:
+                return .unpauseActivitiesOperation(
+                    .init(identity: identity, activity: type.isEmpty ? .matchAll(true) : .type(type)))
+            case .resetActivities:
+                return .resetActivitiesOperation(
+                    .init(
+                        identity: identity, activity: type.isEmpty ? .matchAll(true) : .type(type),
+                        keepPaused: keepPaused))
+            case .updateActivities:
+                return .updateActivityOptionsOperation(
+                    .init(
+                        identity: identity, activity: type.isEmpty ? .matchAll(true) : .type(type),
+                        activityOptions: restoreOptions ? nil : settings.values(), updateMask: settings.mask,
+                        restoreOriginal: restoreOptions))
+            case .signal:
+                return .signalOperation(.init(signal: signal, input: try arguments.payloads(), identity: identity))
+            }
+        }
+
+        /// Counts what the job would act on.
+        private func matchCount(_ client: ClusterClient) async throws(ClientFailure) -> Int64 {
+            // First, so that a mistake is reported for the filter as it was typed.
+            let all = try await count(query, client)
+            switch action {
+            case .delete: return all
+            // A node of an earlier release finds no run with this name, and its jobs do reset them all.
+            case .resetToFirstTask, .resetToLastTask:
+                return max(0, all - (try await count("(\(query)) AND RaftoralHasSuccessor = true", client)))
+            default: return try await count("(\(query)) AND CloseTime IS NULL", client)
+            }
+        }
+
+        private func count(_ query: String, _ client: ClusterClient) async throws(ClientFailure) -> Int64 {
+            if activities {
+                return try await client.call(
+                    Temporal.CountActivityExecutionsRequest(namespace: scope.name, query: query)
+                ).count
+            }
+            return try await client.call(Temporal.CountWorkflowExecutionsRequest(namespace: scope.name, query: query))
+                .count
+        }
+    }
+}

@@ -1,0 +1,26 @@
+import RaftoralBase
+
+/// A command for the user to copy.
+func shellCommand(_ words: String, in namespace: String, about id: String? = nil) -> String {
+    let option = namespace == defaultNamespace ? "" : " --namespace \(namespace.shellQuoted)"
+    let argument = id.map { ($0.hasPrefix("-") ? " -- " : " ") + $0.shellQuoted } ?? ""
+    return "raftoral \(words)\(option)\(argument)"
+}
+
+extension String {
+    /// One word for a POSIX shell, also for an interactive bash, which expands `!`.
+    var shellQuoted: String {
+        if !isEmpty, allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }) { return self }
+        guard unicodeScalars.contains(where: "\"$`\\!".unicodeScalars.contains) else { return "\"\(self)\"" }
+        return "'" + unicodeScalars.map { $0 == "'" ? "'\\''" : String($0) }.joined() + "'"
+    }
+}
+
+extension ClientFailure {
+    /// Appends a line that says what to do.
+    func adding(_ hint: String) -> ClientFailure {
+        var failure = self
+        failure.text += "\n  • \(hint)"
+        return failure
+    }
+}

@@ -1,0 +1,142 @@
+import ArgumentParser
+import RaftoralBase
+import RaftoralMessages
+import RaftoralOperatorMessages
+import RaftoralTemporalMessages
+
+extension WorkflowCommands {
+    struct Describe: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "describe", abstract: "Show a workflow, its steps, and why it waits or has failed.")
+
+        @OptionGroup var target: RunTarget
+        @OptionGroup var options: ClientOptions
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let answer = try await client.describe(target.run, of: target.id, in: target.namespace)
+            let summary = answer.summary
+            let waits = await client.waits(of: [summary], in: target.namespace)
+            let failure = await client.failures(of: [summary], in: target.namespace).values.first
+            // An older node may not give these details, and the rest is useful without them.
+            let run = Temporal.WorkflowExecution(workflowID: target.id, runID: summary.runUUID)
+            let details = run.runID.isEmpty ? nil : try? await client.details(of: run, in: target.scope)
+            let activities = (details?.pendingActivities ?? []).map(PendingActivityView.init)
+            guard options.output == .table else {
+                return Console.json(WorkflowView(answer, SummaryView(summary, waits[summary], failure), activities))
+            }
+            showState(answer, waits)
+            if let details { showOptions(details) }
+            showValues(answer)
+            if summary.status.isEnded { showOutcome(answer, failure) }
+            if summary.isSwift { return showSteps(answer) }
+            section(PendingActivityView.header, activities.map(\.row))
+            section(
+                ["EVENT", "PENDING", "NAME", "ATTEMPT"],
+                answer.checkpoints.filter { activities.isEmpty || $0.kind != "activity" }.map {
+                    ["\($0.position)", $0.kind, $0.key, "\($0.attempt)"]
+                })
+        }
+
+        private func showState(_ answer: DescribeWorkflowResponse, _ waits: Waits) {
+            let summary = answer.summary
+            Console.show("\(summary.workflowID), run \(summary.names): \(summary.title)")
+            let queue = summary.taskQueue.isEmpty ? "" : ", task queue \(summary.taskQueue)"
+            let place = summary.isSwift ? ", owner node \(summary.ownerNodeID), epoch \(summary.epoch)" : queue
+            Console.show("status \(waits.status(of: summary))\(place)")
+            if answer.isExported { Console.show("in cold storage") }
+            if !summary.stalled.isEmpty { Console.show("stalled: \(summary.stalled)") }
+            let end =
+                summary.status.isEnded ? ", took \(age(summary.startedMilliseconds, summary.endedMilliseconds))" : ""
+            Console.show("started \(age(summary.startedMilliseconds, waits.nowMilliseconds)) ago\(end)")
+            if let wait = waits[summary] {
+                Console.show(wait.isStuck ? "stuck: \(wait.summary)" : "waits for \(waits.text(of: wait))")
+                for remedy in [wait.remedy] + wait.stuckChildren.map(\.remedy) where !remedy.isEmpty {
+                    Console.show("  → \(remedy)")
+                }
+            }
+            if let trace = answer.trace { Console.show("trace \(trace.traceID), started by span \(trace.parentID)") }
+        }
+
+        private func showOptions(_ details: Temporal.DescribeWorkflowExecutionResponse) {
+            let config = details.executionConfig
+            let facts: [(label: String, text: String?)] = [
+                ("parent", details.workflowExecutionInfo?.parentExecution?.workflowID),
+                ("reset to run", details.workflowExtendedInfo?.resetRunID),
+                ("execution timeout", config?.workflowExecutionTimeout?.limitText),
+                ("run timeout", config?.workflowRunTimeout?.limitText),
+            ]
+            for (label, text) in facts { if let text, !text.isEmpty { Console.show("\(label) \(text)") } }
+        }
+
+        private func showValues(_ answer: DescribeWorkflowResponse) {
+            let attributes = answer.searchAttributes.filter { isCustomAttribute($0.key) }
+            for (label, values) in [("memo", answer.memo), ("search attributes", attributes)] where !values.isEmpty {
+                let entries = values.map { "\($0.key)=\(payloadText($0.value))" }
+                Console.show("\(label) \(entries.sorted().joined(separator: ", "))")
+            }
+            let arguments = answer.arguments.map(payloadText)
+            Console.show("input \(arguments.isEmpty ? "-" : arguments.joined(separator: ", "))")
+        }
+
+        private func showOutcome(_ answer: DescribeWorkflowResponse, _ failure: RunFailure?) {
+            Console.show(
+                answer.failure.isEmpty ? "result \(answer.result.map(payloadText) ?? "-")" : "failure \(answer.failure)"
+            )
+            guard let failure, !answer.summary.isSwift else { return }
+            if !failure.step.isEmpty { Console.show("  \(failure.summary)") }
+            if !failure.query.isEmpty, failure.resetRunID.isEmpty {
+                Console.show("  → Fix the cause, then retry from the failed step: \(target.command("reset"))")
+            }
+        }
+
+        private func showSteps(_ answer: DescribeWorkflowResponse) {
+            if !answer.nextIdempotencyKey.isEmpty {
+                Console.show("idempotency key of the first step without a result: \(answer.nextIdempotencyKey)")
+            }
+            section(
+                ["POSITION", "KIND", "KEY", "EPOCH", "ATTEMPT", "LOG INDEX", "IDEMPOTENCY KEY", "VALUE"],
+                answer.checkpoints.map {
+                    [
+                        "\($0.position)", $0.kind, $0.key, "\($0.epoch)", "\($0.attempt)", "\($0.logIndex)",
+                        $0.idempotencyKey.isEmpty ? "-" : $0.idempotencyKey,
+                        $0.failure.isEmpty ? $0.value.map(payloadText) ?? "-" : "✗ \($0.failure)",
+                    ]
+                })
+        }
+
+        private func section(_ header: [String], _ rows: [[String]]) {
+            guard !rows.isEmpty else { return }
+            Console.out("")
+            Console.table(header, rows)
+        }
+    }
+}
+
+struct PendingActivityView: Encodable {
+    var activityID, type, state, taskQueue: String
+    var attempt, maximumAttempts: Int32
+    var startToCloseTimeout, lastFailure: String?
+
+    fileprivate static let header = ["ACTIVITY", "TYPE", "STATE", "QUEUE", "ATTEMPT", "TIMEOUT", "LAST FAILURE"]
+
+    fileprivate init(_ info: Temporal.PendingActivityInfo) {
+        (activityID, type, state) = (info.activityID, info.activityType?.name ?? "", "\(info.state)")
+        (attempt, maximumAttempts) = (info.attempt, info.maximumAttempts)
+        taskQueue = info.activityOptions?.taskQueue?.name ?? ""
+        startToCloseTimeout = info.activityOptions?.startToCloseTimeout?.limitText
+        lastFailure = info.lastFailure.isEmpty ? nil : MessageJSON.failureText(info.lastFailure)
+    }
+
+    fileprivate var row: [String] {
+        let attempts = maximumAttempts > 0 ? "\(attempt) of \(maximumAttempts)" : "\(attempt)"
+        return [
+            activityID, type, state, taskQueue, attempts, startToCloseTimeout ?? "-",
+            shortened(lastFailure ?? "", byteCountMax: 240),
+        ]
+    }
+}
+
+extension Temporal.Duration {
+    /// Nil for 0, which means no limit.
+    fileprivate var limitText: String? { milliseconds > 0 ? TimeSpan(milliseconds: milliseconds).description : nil }
+}

@@ -1,0 +1,103 @@
+import ArgumentParser
+import RaftoralBase
+import RaftoralMessages
+
+extension WorkflowCommands {
+    struct List: ClientCommand {
+        static let configuration = CommandConfiguration(commandName: "list", abstract: "List workflows, newest first.")
+
+        @Argument(help: "A part of a workflow id, or the start of a run id.") var search: String?
+        @Option(help: "Only this type.") var type: String = ""
+        @Option(help: "Only this status.") var status: StatusFilter?
+        @Option(name: .shortAndLong, help: "Only runs that match this list filter. Running ones come first.")
+        var query: String = ""
+        @Flag(help: "Only runs that are stuck.") var stuck = false
+        @Option(
+            help: .time("Only runs started since this time, such as 2h or 2026-01-31."), transform: PastTime.argument)
+        var since: PastTime?
+        @Option(help: "The number of workflows on a page, up to 1000.") var limit: UInt32 = 100
+        @Option(help: "The token that the previous page printed.") var page: String = ""
+        @OptionGroup var scope: NamespaceOption
+        @OptionGroup var options: ClientOptions
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            var answer = ListWorkflowsResponse()
+            if let filter = try await filter(client) {
+                answer = try await client.call(
+                    ListWorkflowsRequest(
+                        type: type, status: status?.status, pageSize: limit, pageToken: page,
+                        namespace: scope.namespace, query: filter))
+            }
+            let waits = await client.waits(of: answer.workflows, in: scope.namespace)
+            let failures = await client.failures(of: answer.workflows, in: scope.namespace)
+            if options.output == .json {
+                let views = answer.workflows.map { SummaryView($0, waits[$0], failures[$0.runID.description]) }
+                return Console.json(ListView(workflows: views, nextPage: answer.nextPageToken))
+            }
+            let hasOpenRuns = answer.workflows.contains { !$0.status.isEnded }
+            let last = failures.isEmpty ? "WAITS FOR" : hasOpenRuns ? "WAITS FOR / FAILURE" : "FAILURE"
+            Console.table(
+                ["WORKFLOW", "RUN", "TYPE", "STATUS", "OWNER", "STEPS", "AGE", last],
+                answer.workflows.map { run -> [String] in
+                    let failure = failures[run.runID.description].map {
+                        $0.summary + ($0.resetRunID.isEmpty ? "" : " (was reset)")
+                    }
+                    return [
+                        run.workflowID, "\(run.names)", run.title, waits.status(of: run),
+                        run.isSwift ? "\(run.ownerNodeID)" : "-",
+                        "\(run.checkpointCount)", age(run.startedMilliseconds, waits.nowMilliseconds),
+                        waits[run].map(waits.text) ?? failure ?? "",
+                    ]
+                })
+            if !answer.nextPageToken.isEmpty { Console.out("more: --page \(answer.nextPageToken)") }
+        }
+
+        /// Combines the flags into one list filter. Returns nil if the search has found nothing.
+        private func filter(_ client: ClusterClient) async throws(ClientFailure) -> String? {
+            var parts = [query, status?.query ?? ""]
+            if stuck { parts.append(try await client.call(GetOverviewRequest(namespace: scope.namespace)).stuckQuery) }
+            if let time = since?.milliseconds(by: client.environment.clock) {
+                parts.append("StartTime >= '\(CivilDate.text(seconds: max(0, time) / 1_000))'")
+            }
+            if let search {
+                let found = try await client.call(SearchWorkflowsRequest(namespace: scope.namespace, text: search))
+                for note in notes(about: found, search) { Console.error(note.escapingControls()) }
+                guard !found.query.isEmpty else { return nil }
+                parts.append(found.query)
+            }
+            parts.removeAll(where: \.isEmpty)
+            return parts.count == 1 ? parts[0] : parts.map { "(\($0))" }.joined(separator: " AND ")
+        }
+
+        private func notes(about found: SearchWorkflowsResponse, _ text: String) -> [String] {
+            var notes = found.query.isEmpty ? ["Found no workflow id with '\(text)' in namespace \(scope.name)."] : []
+            if found.isPartial {
+                notes.append("! The search stopped early, so more ids may match. Give more of the id, or use --query.")
+            }
+            return notes
+                + found.otherQueries.map {
+                    "See also: \(shellCommand("workflow list", in: scope.name)) --query \($0.shellQuoted)"
+                }
+        }
+    }
+}
+
+/// A value of `--status`. Raftoral's own API counts paused runs as running and continued ones as completed, so those need a filter.
+struct StatusFilter: ExpressibleByArgument {
+    private(set) var status: WorkflowStatus?
+    private(set) var query = ""
+
+    /// Also takes the numbers of the protocol.
+    init?(argument: String) {
+        let key = Spelling.key(argument)
+        if let name = ["Paused", "ContinuedAsNew"].first(where: { Spelling.key($0) == key }) {
+            query = "ExecutionStatus = '\(name)'"
+        } else {
+            status = WorkflowStatus.allCases.first { Spelling.key("\($0)") == key || "\($0.rawValue)" == key }
+            if status == nil { return nil }
+        }
+    }
+
+    static var allValueStrings: [String] { WorkflowStatus.allCases.map { "\($0)" } + ["paused", "continuedAsNew"] }
+    static var defaultCompletionKind: CompletionKind { .list(allValueStrings) }
+}

@@ -1,0 +1,176 @@
+import ArgumentParser
+import FoundationEssentials
+import Glibc
+import RaftoralBase
+import RaftoralMessages
+import RaftoralTemporalMessages
+
+extension WorkflowCommands {
+    struct Reset: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "reset", abstract: "Retry a workflow from its failed step, or from another point.",
+            discussion: """
+                By default, a new run continues from just before the failed step, or before the event that a non-determinism \
+                error names. The command first shows what will run again. If the workflow is running, that run is terminated.
+                """, aliases: ["retry"])
+
+        enum Point: String, Choice {
+            case failedStep = "failed-step"
+            case firstTask = "first-task"
+            case lastTask = "last-task"
+        }
+
+        enum Message: String, Choice { case signals, updates }
+
+        @OptionGroup var target: RunTarget
+        @Option(help: "The reset point.") var to = Point.failedStep
+        @Option(name: [.long, .customLong("event-id")], help: "Reset to this event, which ends a workflow task.")
+        var event: Int64?
+        @Flag(help: "Retry from the failed step even if completed steps must run again.") var allowRepeats = false
+        @Option(help: "With --event or --to: drop these messages if they arrived after the point.")
+        var noReapply: [Message] = []
+        @Option(help: "The reason, which is stored in the history.") var reason: String = ""
+        @Flag(help: "Show what would run again, and change nothing.") var dryRun = false
+        @Flag(name: .shortAndLong, help: "Do not ask for confirmation.") var yes = false
+        @Flag(help: "Wait for the result of the new run and print it.") var wait = false
+        @OptionGroup var options: ClientOptions
+
+        private var isRepair: Bool { event == nil && to == .failedStep }
+
+        func validate() throws {
+            if event != nil, to != .failedStep { throw ValidationError("Give --event or --to, not both.") }
+            if let event, event < 1 { throw ValidationError("--event is the id of an event, which is at least 1.") }
+            if isRepair, !noReapply.isEmpty {
+                throw ValidationError("--no-reapply needs --event, --to first-task or --to last-task.")
+            }
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let plan = try await makePlan(client)
+            var view = ResetView(plan)
+            if options.output == .table { view.lines.forEach(Console.show) }
+            guard plan.obstacle.isEmpty, !dryRun, await isConfirmed(client) else {
+                if options.output == .json { Console.json(view) }
+                if !plan.obstacle.isEmpty { throw refusal(plan) }
+                guard dryRun else { throw ClientFailure("Nothing was changed. Confirm the reset with --yes.") }
+                return Console.error("Dry run: nothing was changed.")
+            }
+            let newRun = try await execute(plan, client)
+            view.newRunUUID = newRun
+            if !wait || options.output == .table {
+                client.report(view, "✓ \(target.id) was reset. The new run is \(newRun)")
+            }
+            guard wait else { return }
+            let names = try await client.resolve(newRun, of: target.id, in: target.namespace)
+            try await client.printResult(of: target.id, run: names, in: target.namespace)
+        }
+
+        private func makePlan(_ client: ClusterClient) async throws(ClientFailure) -> RepairPlan {
+            let run = try await client.pinnedExecution(target)
+            var request = PlanRepairRequest(
+                namespace: target.namespace, workflowID: target.id, run: run.runID, allowsRepeats: allowRepeats,
+                eventID: event ?? 0)
+            if to != .failedStep { request.eventID = try await findTask(of: run, client) }
+            return try await client.call(request)
+        }
+
+        /// Returns the event that ends the first or last completed workflow task, or else the first task that is scheduled.
+        private func findTask(of run: Temporal.WorkflowExecution, _ client: ClusterClient) async throws(ClientFailure)
+            -> Int64
+        {
+            var (completed, scheduled): (Int64?, Int64?) = (nil, nil)
+            try await client.readHistory(of: run, in: target.scope) { bytes throws(ClientFailure) in
+                guard let event = try? Temporal.HistoryEvent(decoding: bytes) else { return }
+                if event.eventType == .workflowTaskScheduled, scheduled == nil { scheduled = event.eventID + 1 }
+                if event.eventType == .workflowTaskCompleted, completed == nil || to == .lastTask {
+                    completed = event.eventID
+                }
+            }
+            if let point = completed ?? scheduled { return point }
+            throw ClientFailure("\(target.id) has no workflow task to reset to.").adding(
+                "To start it again: \(shellCommand("workflow start", in: target.scope.name)) --like=\(target.id.shellQuoted)"
+            )
+        }
+
+        private func refusal(_ plan: RepairPlan) -> ClientFailure {
+            let failure = ClientFailure(plan.obstacle)
+            guard isRepair else { return failure }
+            if plan.needsRepeats, !allowRepeats { return failure.adding("To accept that, add --allow-repeats.") }
+            return failure.adding(
+                "To choose a point yourself, give --event or --to. The events: \(target.command("history"))")
+        }
+
+        private func isConfirmed(_ client: ClusterClient) async -> Bool {
+            guard !yes, options.output == .table, isatty(STDIN_FILENO) != 0, isatty(STDOUT_FILENO) != 0 else {
+                return yes
+            }
+            let answer = Console.asks("to reset the workflow")
+            // The question has blocked the loop, whose clock must catch up before the next call gets its deadline.
+            await client.pause(.milliseconds(1))
+            return answer
+        }
+
+        /// Returns the id of the new run.
+        private func execute(_ plan: RepairPlan, _ client: ClusterClient) async throws(ClientFailure) -> String {
+            let reason = reason.isEmpty ? "reset from the command line" : reason
+            do throws(ClientFailure) {
+                if isRepair {
+                    let request = RepairRunRequest(
+                        namespace: target.namespace, workflowID: target.id, run: plan.runID,
+                        allowsRepeats: allowRepeats,
+                        reason: reason, identity: "raftoral", requestID: UUID().uuidString)
+                    return try await client.write(request).runID
+                }
+                let request = Temporal.ResetWorkflowExecutionRequest(
+                    namespace: target.scope.name, workflowExecution: .init(workflowID: target.id, runID: plan.runID),
+                    reason: reason, workflowTaskFinishEventID: plan.eventID, requestID: UUID().uuidString,
+                    resetReapplyExcludeTypes: noReapply.map { $0 == .signals ? .signal : .update }, identity: "raftoral"
+                )
+                return try await client.write(request).runID
+            } catch {
+                guard error.exit == .unavailable else { throw error }
+                throw error.adding(
+                    "The reset may have happened. Check before you repeat it: \(target.command("describe"))")
+            }
+        }
+    }
+}
+
+struct ResetView: Encodable {
+    var workflowID, runUUID, summary: String
+    var obstacle, newRunUUID: String?
+    var eventID: Int64
+    var repeatedSteps: [RepeatedStepView]
+    var keptStepCount: UInt64
+    var warnings: [String]
+
+    init(_ plan: RepairPlan) {
+        (workflowID, runUUID, summary, eventID) = (plan.workflowID, plan.runID, plan.summary, plan.eventID)
+        (keptStepCount, warnings) = (plan.keptStepCount, plan.warnings)
+        repeatedSteps = plan.repeatedSteps.map(RepeatedStepView.init)
+        obstacle = plan.obstacle.isEmpty ? nil : plan.obstacle
+    }
+
+    fileprivate var lines: [String] {
+        guard obstacle == nil || !repeatedSteps.isEmpty else { return [] }
+        var lines = ["\(workflowID), run \(runUUID): \(summary)"] + RepeatedStepView.lines(repeatedSteps)
+        lines.append("Completed steps that are kept: \(keptStepCount)")
+        return lines + warnings.map { "▲ \($0)" }
+    }
+}
+
+struct RepeatedStepView: Encodable {
+    var kind, name, outcome: String
+    var count: UInt64
+
+    init(_ step: RepeatedStep) { (kind, name, outcome, count) = (step.kind, step.name, step.outcome, step.count) }
+
+    static func lines(_ steps: [RepeatedStepView]) -> [String] {
+        guard !steps.isEmpty else { return ["Runs again: only workflow code, no recorded step"] }
+        return ["Runs again:"] + steps.map(\.line)
+    }
+
+    private var line: String {
+        "  \(kind)\(name.isEmpty ? "" : " \(name)")\(count > 1 ? " ×\(count)" : "") (\(outcome))"
+    }
+}

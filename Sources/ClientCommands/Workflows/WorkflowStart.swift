@@ -1,0 +1,160 @@
+import ArgumentParser
+import FoundationEssentials
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+extension WorkflowCommands {
+    struct Start: ClientCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "start", abstract: "Start a workflow.",
+            discussion: """
+                Examples:
+                  raftoral workflow start --type Greet --task-queue hello --input '"Ada"' --wait
+                  raftoral workflow start --like order-17 --task-queue orders
+                """)
+
+        @Option(help: "The workflow type. Required without --like.") var type: String?
+        @Option(help: "The task queue of its workers. Omit it for a Swift workflow.") var taskQueue: String?
+        @Option(name: [.long, .customLong("workflow-id")], help: "The workflow's id. Without it, one is generated.")
+        var id: String = ""
+        @OptionGroup var arguments: InputOptions
+        @Flag(help: "Wait for the result and print it.") var wait = false
+        @Option(help: "Copy the id, type, queue, input and options of this workflow. Other flags override them.")
+        var like: String?
+        @Option(help: "The run to copy, if not the newest.") var likeRun: String?
+        @Option(help: "Send this signal, and start the workflow only if it is not running.") var signal: String?
+        @Option(
+            parsing: .unconditionalSingleValue, help: "An argument of that signal, as JSON. May be repeated.",
+            transform: { try JSONText($0) })
+        var signalInput: [JSONText] = []
+        @Option(name: .customLong("version"), help: "The version of a Swift workflow type; 0 for the highest.")
+        var typeVersion: UInt32 = 0
+        @Option(help: "An id for this request. Repeating it starts no second workflow.") var requestID: String = ""
+        @OptionGroup var scope: NamespaceOption
+        @OptionGroup(title: "Workflow options") var settings: WorkflowStartOptions
+        @OptionGroup var options: ClientOptions
+
+        /// Such a start uses Raftoral's own API, which nodes of all releases serve and which takes a version.
+        private var isPlainSwift: Bool { taskQueue == nil && like == nil && signal == nil && !settings.isGiven }
+
+        func validate() throws {
+            if type == nil, like == nil { throw ValidationError("Missing expected argument '--type <type>'") }
+            if likeRun != nil, like == nil { throw ValidationError("--like-run needs --like.") }
+            if signal == nil, !signalInput.isEmpty { throw ValidationError("--signal-input needs --signal.") }
+            if typeVersion != 0, !isPlainSwift {
+                throw ValidationError(
+                    "--version cannot be combined with --task-queue, --like, --signal or the workflow options. "
+                        + "To choose a worker version, use --pinned-version.")
+            }
+        }
+
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            let request = try await makeRequest(client)
+            let started: Started
+            do throws(ClientFailure) {
+                if isPlainSwift {
+                    started = try await startSwift(request, client)
+                } else {
+                    started = try await start(request, client)
+                }
+            } catch {
+                throw explained(error)
+            }
+            if !wait || options.output == .table { client.report(started, started.line) }
+            guard wait else { return }
+            let run = try await client.resolve(
+                started.runID ?? started.runUUID, of: started.workflowID, in: scope.namespace)
+            try await client.printResult(of: started.workflowID, run: run, in: scope.namespace)
+        }
+
+        private func explained(_ failure: ClientFailure) -> ClientFailure {
+            if failure.code == .alreadyExists, like != nil, id.isEmpty {
+                return ClientFailure(String(failure.text.prefix { $0 != "\n" })).adding(
+                    "Give another --id, or replace the running workflow with --id-conflict terminate-existing.")
+            }
+            guard taskQueue == nil, like == nil, failure.code == .notFound || failure.code == .invalidArgument,
+                failure.text.contains("'\(type ?? "")'")
+            else { return failure }
+            return failure.adding("For a workflow of a Temporal SDK, give the --task-queue of its workers.")
+        }
+
+        private func makeRequest(_ client: ClusterClient) async throws(ClientFailure)
+            -> Temporal.StartWorkflowExecutionRequest
+        {
+            var request = Temporal.StartWorkflowExecutionRequest()
+            if let like { request = try await copy(like, client) }
+            (request.namespace, request.identity) = (scope.name, "raftoral")
+            request.requestID = requestID.isEmpty ? UUID().uuidString.lowercased() : requestID
+            // The cluster recognizes a repeated request only under the same workflow id.
+            request.workflowID = id.isEmpty ? like ?? request.requestID : id
+            if let type { request.workflowType = .init(name: type) }
+            let queue = taskQueue ?? request.taskQueue?.name ?? Execution.functionQueue
+            request.taskQueue = .init(name: queue, kind: .normal)
+            if queue == Execution.functionQueue, max(arguments.count, signalInput.count) > 1 {
+                throw ClientFailure(
+                    "A Swift workflow takes one argument. For a workflow of a Temporal SDK, give --task-queue.")
+            }
+            if arguments.isGiven { request.input = try arguments.payloads() }
+            settings.apply(to: &request)
+            return request
+        }
+
+        private func copy(_ workflow: String, _ client: ClusterClient) async throws(ClientFailure)
+            -> Temporal.StartWorkflowExecutionRequest
+        {
+            let run = try await client.execution(likeRun, of: workflow, in: scope.namespace)
+            let page = try await client.call(
+                Temporal.GetWorkflowExecutionHistoryRequest(namespace: scope.name, execution: run, maximumPageSize: 1))
+            guard let bytes = page.encodedEvents.first, let event = try? Temporal.HistoryEvent(decoding: bytes),
+                let request = Temporal.StartWorkflowExecutionRequest(like: event)
+            else {
+                throw ClientFailure(
+                    "The history of '\(workflow)' has no start event. Give --type and --input instead of --like.")
+            }
+            return request
+        }
+
+        private func startSwift(_ request: Temporal.StartWorkflowExecutionRequest, _ client: ClusterClient)
+            async throws(ClientFailure) -> Started
+        {
+            let answer = try await client.write(
+                StartWorkflowRequest(
+                    workflowID: id, type: type ?? "", version: typeVersion,
+                    input: Payload(list: request.input) ?? Payload.null,
+                    requestID: request.requestID, namespace: scope.namespace))
+            return Started(workflowID: answer.workflowID, runUUID: answer.runUUID, runID: answer.runID.description)
+        }
+
+        private func start(_ request: Temporal.StartWorkflowExecutionRequest, _ client: ClusterClient)
+            async throws(ClientFailure) -> Started
+        {
+            var result: Started
+            if let signal {
+                let answer = try await client.write(
+                    request.with(signal: signal, input: signalInput.flatMap(\.payload.list)))
+                result = Started(workflowID: request.workflowID, runUUID: answer.runID, started: answer.started)
+            } else {
+                let answer = try await client.write(request)
+                result = Started(workflowID: request.workflowID, runUUID: answer.runID, started: answer.started)
+            }
+            guard options.output == .json else { return result }
+            // The workflow has started, so a failure to look up its short id must not fail the command.
+            let names = try? await client.resolve(result.runUUID, of: result.workflowID, in: scope.namespace)
+            result.runID = names?.id.description
+            return result
+        }
+    }
+}
+
+private struct Started: Encodable {
+    var workflowID, runUUID: String
+    var runID: String?
+    var started: Bool?
+
+    var line: String {
+        "▶ \(workflowID), run \(runUUID.isEmpty ? runID ?? "" : runUUID)\(started == false ? " (already running)" : "")"
+    }
+}

@@ -18,7 +18,7 @@ extension ExecutionCommand.BatchStep {
         return switch command {
         case .terminate, .cancel, .signal, .delete, .reset, .unpauseActivity, .resetActivity, .activityOptions: command
         case .cancelStandaloneActivity, .terminateStandaloneActivity, .deleteStandaloneActivity: command
-        case .runOptions: command
+        case .runOptions, .pauseActivity: command
         default: nil
         }
     }

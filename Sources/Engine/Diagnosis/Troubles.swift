@@ -11,6 +11,11 @@ package struct TroublePart: RunPart {
 
     var byteCount: Int { run.state.trouble == nil ? 0 : 2 * Trouble.messageByteCountMax }
 
+    /// The start of the non-determinism error with which the workflow task fails.
+    package var replayError: String? {
+        run.state.trouble.flatMap { $0.causeName == Wait.nonDeterminism ? $0.message : nil }
+    }
+
     func clear() { run.state.trouble = nil }
     func didClose(_: borrowing Change) { clear() }
 
@@ -95,7 +100,7 @@ extension Trouble {
 }
 
 extension Temporal.Failure {
-    var typeName: String {
+    package var typeName: String {
         switch failureInfo {
         case .applicationFailureInfo(let info): info.type
         case .timeoutFailureInfo(let info): info.timeoutType == .heartbeat ? "heartbeat timeout" : Wait.timeout

@@ -58,6 +58,11 @@ extension EventAttributes {
 }
 
 extension ExecutionState {
+    mutating func renewOperation(_ eventID: Int64, requestID: String) {
+        guard let index = operations.firstIndex(where: { $0.scheduledEventID == eventID }) else { return }
+        operations[index].scheduled.requestID = requestID
+    }
+
     /// Applies a past event to the open operations, whose timeouts begin again. Returns false if it concerns none of them.
     @discardableResult
     mutating func replayOperations(_ event: EventAttributes, id eventID: Int64, now: Int64) -> Bool {

@@ -30,7 +30,7 @@ extension Resets {
         _ lookUp: (RunName) -> Execution?
     ) -> ResetChildren {
         var (children, budget) = (ResetChildren(), EntryBudget(beside: base))
-        let open = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID)
+        let open = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID, repair(in: reset))
         // The state also has the children whose starts wait for the end of a workflow task.
         for (index, child) in (open + base.children.open.map(\.execution)).enumerated() {
             guard !child.runID.isEmpty, children.lastRuns[child.runID] == nil else { continue }
@@ -115,8 +115,8 @@ extension Resets {
 }
 
 extension ResetPart {
-    /// The children from before event `finishID` whose ends the history does not have.
-    package func openChildren(before finishID: Int64) -> [Temporal.WorkflowExecution] {
+    /// The children from before event `finishID` whose ends the history does not have, or the repair drops.
+    package func openChildren(before finishID: Int64, _ repair: Repair?) -> [Temporal.WorkflowExecution] {
         var (started, ended): ([(initiatedID: Int64, child: Temporal.WorkflowExecution?)], Set<Int64>) = ([], [])
         for id in 1...run.history.count {
             let event = run.history[id]
@@ -126,6 +126,7 @@ extension ResetPart {
             }
             if let initiatedID = event?.endedChild { ended.insert(initiatedID) }
         }
+        ended.subtract(repair?.retriedEventIDs ?? [])
         return started.compactMap { ended.contains($0.initiatedID) ? nil : $0.child }
     }
 }

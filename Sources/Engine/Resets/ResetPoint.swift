@@ -10,10 +10,10 @@ struct ResetPoint {
     private(set) var unstoredEvent: EventAttributes?
 
     /// Nil: no task was pending just before this event.
-    init?(before eventID: Int64, of run: Execution, _ rules: Rules) {
+    init?(before eventID: Int64, of run: Execution, allowsPending: Bool) {
         let history = run.history
         // Readers see the events of the pending task before they are stored.
-        if rules.resetsToPendingTasks, let task = run.workflowTask.pending,
+        if allowsPending, let task = run.workflowTask.pending,
             eventID > max(history.count, task.scheduledEventID), eventID <= run.visibleEventCount + 1
         {
             (scheduledEventID, startedEventID) = (task.scheduledEventID, nil)
@@ -33,6 +33,22 @@ struct ResetPoint {
             }
         }
         return nil
+    }
+
+    /// A task that a repair adds where none was pending.
+    init?(insertedAt eventID: Int64, of run: Execution) {
+        guard eventID > 1, eventID <= run.history.count else { return nil }
+        (scheduledEventID, startedEventID) = (eventID, nil)
+        unstoredEvent = .workflowTaskScheduled(
+            taskQueue: .normal(run.request.taskQueue.name),
+            startToCloseTimeout: .init(milliseconds: run.workflowTask.timeout), attempt: 1)
+    }
+}
+
+extension ResetPart {
+    /// Whether an ordinary reset to this event is possible at the current protocol level.
+    package func hasPoint(before eventID: Int64) -> Bool {
+        ResetPoint(before: eventID, of: run, allowsPending: true) != nil
     }
 }
 

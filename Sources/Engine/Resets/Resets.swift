@@ -23,7 +23,8 @@ struct Resets {
         let chain = try chain(of: reset, forgotten)
         let base = chain[0]
         let finishID = min(request.workflowTaskFinishEventID, base.history.nextEventID)
-        guard let point = ResetPoint(before: request.workflowTaskFinishEventID, of: base, engine.rules) else {
+        try repair(in: reset)?.requireUnchanged(base, newest: newest)
+        guard let point = point(of: reset, in: base) else {
             throw .invalid(
                 "event \(request.workflowTaskFinishEventID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
             )
@@ -33,8 +34,9 @@ struct Resets {
         try engine.requireCapacity(replacing: newest?.isRunning == true ? 1 : 0, change)
         let children = findChildren(of: base, for: reset, in: engine.scope, engine.lookUp)
         if let lost = children.lost { throw .resultUnknown(ofChild: lost) }
-        try requireRoom(for: chain, request, by: change.principal)
+        try requireRoom(for: chain, request, isRepair: repair(in: reset) != nil, by: change.principal)
         var restored = base.reset.restored(before: finishID, reset, change)
+        repair(in: reset)?.renewOperations(in: &restored, change)
         try base.slot.give(to: &restored, replacing: newest, engine.rules)
         let optionEvents = try restored.takeOptions(of: base.state, request, in: engine.scope)
         // The run's parent may have been reset since.
@@ -66,26 +68,48 @@ struct Resets {
         engine.scheduler?.didResume(run, at: change.now)
         return engine.update(run, &change) { run, change in
             run.reset.failTask(at: point, of: base, request.reason, change)
-            for later in chain {
-                for id in (later === base ? finishID : 1)..<later.history.nextEventID {
-                    guard let event = later.history.event(id), let attributes = event.attributes else { continue }
-                    if later === base { run.reset.reapply(answer: attributes, change) }
-                    if later === base, !request.resetReapplyExcludeTypes.contains(.nexus) {
-                        run.operations.reapply(operationEvent: event, change)
-                    }
-                    if request.reapplies(attributes.eventType) {
-                        run.reset.reapply(input: attributes, event.links, change)
-                    }
-                    if engine.rules.resetsKeepRequests {
-                        run.reset.reapply(joinedStart: attributes, event.links, change)
-                    }
-                }
-            }
+            reapplyEvents(of: chain, from: finishID, to: run, reset, change)
             for (event, links) in optionEvents { run.append(event, change, links: links) }
             run.updates.inherit(admitted, engine.rules)
             adopt(children, for: run, &change)
             run.workflowTask.schedule(&change)
             return .started(run.id.index, runID: run.state.runID, isNew: true)
+        }
+    }
+
+    func repair(in reset: ExecutionCommand.Reset) -> Repair? { engine.rules.hasRepairs ? reset.repair : nil }
+
+    private func point(of reset: ExecutionCommand.Reset, in base: Execution) -> ResetPoint? {
+        let eventID = reset.request.workflowTaskFinishEventID
+        return ResetPoint(before: eventID, of: base, allowsPending: engine.rules.resetsToPendingTasks)
+            ?? (repair(in: reset) == nil ? nil : ResetPoint(insertedAt: eventID, of: base))
+    }
+
+    private func reapplyEvents(
+        of chain: [Execution], from finishID: Int64, to run: Execution, _ reset: ExecutionCommand.Reset,
+        _ change: borrowing Change
+    ) {
+        let (request, base) = (reset.request, chain[0])
+        let retried = repair(in: reset).map { Set($0.retriedEventIDs) }
+        var startedIDs: [Int64: Int64] = [:]
+        for later in chain {
+            for id in (later === base ? finishID : 1)..<later.history.nextEventID {
+                guard let event = later.history.event(id), let attributes = event.attributes else { continue }
+                if let retried, later === base {
+                    if attributes.isOutcome(ofAny: retried) { continue }
+                    run.activities.reapply(outcome: event, &startedIDs, change)
+                }
+                if later === base { run.reset.reapply(answer: attributes, change) }
+                if later === base, !request.resetReapplyExcludeTypes.contains(.nexus) {
+                    run.operations.reapply(operationEvent: event, change)
+                }
+                if request.reapplies(attributes.eventType) {
+                    run.reset.reapply(input: attributes, event.links, change)
+                }
+                if engine.rules.resetsKeepRequests {
+                    run.reset.reapply(joinedStart: attributes, event.links, change)
+                }
+            }
         }
     }
 
@@ -156,7 +180,7 @@ struct Resets {
 
     /// A new run with too long a history would be terminated at once, after the reset has terminated the running one.
     private func requireRoom(
-        for chain: [Execution], _ request: Temporal.ResetWorkflowExecutionRequest, by principal: [UInt8]
+        for chain: [Execution], _ request: Temporal.ResetWorkflowExecutionRequest, isRepair: Bool, by principal: [UInt8]
     )
         throws(ExecutionRejection)
     {
@@ -172,9 +196,9 @@ struct Resets {
             let isBase = run === chain[0]
             for id in (isBase ? finishID : 1)..<run.history.nextEventID {
                 guard let event = run.history[id] else { continue }
-                let isAnswer =
-                    isBase
-                    && (event.answeredMessage ?? event.endedChild ?? event.answeredOperation ?? finishID) < finishID
+                let step =
+                    isRepair ? event.reportedStep : event.answeredMessage ?? event.endedChild ?? event.answeredOperation
+                let isAnswer = isBase && step ?? finishID < finishID
                 guard
                     isAnswer || request.reapplies(event.eventType)
                         || engine.rules.resetsKeepRequests && event.joinedStart != nil

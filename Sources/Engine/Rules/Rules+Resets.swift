@@ -8,4 +8,6 @@ extension Rules {
     package var resetsSkipDeletedRuns: Bool { isLevel8 }
     /// The workflow task that is pending is a reset point. Before: only tasks with a stored event after them were.
     var resetsToPendingTasks: Bool { isLevel8 }
+    /// A reset may be a repair, and a batch job may repair runs or pause activities. Before: these fields were unknown.
+    package var hasRepairs: Bool { isLevel8 }
 }

@@ -8,7 +8,7 @@ extension Temporal.Failure {
     private static let keptDepthMax = 20
 
     /// Also reads a failure whose texts contain U+0000, which Swift's messages cannot carry: it becomes U+FFFD.
-    init?(reading bytes: [UInt8]) {
+    package init?(reading bytes: [UInt8]) {
         let withoutNUL = {
             Self.replacingNUL(
                 in: bytes[...], texts: [FailureField.message, FailureField.source, FailureField.stackTrace],

@@ -54,7 +54,7 @@ extension ListedStore {
         -> GetOverviewResponse
     {
         try survey(after: age, polled: polled, isComplete: isComplete) { survey throws(StorageError) in
-            try survey.overview([0: "default"])
+            try survey.report([0: "default"], schedules: []).overview
         }
     }
 }
@@ -83,7 +83,7 @@ final class DiagnosisTests: XCTestCase {
         func problems(_ age: Int64, current: String, polled: String...) throws -> [WorkflowProblem] {
             let versions = QueueVersions(members: ["shop.1", "shop.2"], polled: polled, current: current)
             return try store.survey(after: age, polled: [QueueReport(name: "q")], versions: versions) {
-                survey throws(StorageError) in try survey.overview([0: "default"])
+                survey throws(StorageError) in try survey.report([0: "default"], schedules: []).overview
             }.problems
         }
         XCTAssertEqual(try problems(9_999, current: "shop.2", polled: "shop.2").count, 0)

@@ -11,7 +11,8 @@ extension ListedStore {
     fileprivate func problems() throws -> [WorkflowProblem] {
         let pollers = Pollers(GetPollersResponse(nowMilliseconds: time + 20_000))
         return try read { search throws(StorageError) in
-            try WaitSurvey(of: [0], pollers, group: 1, search.database).overview([0: "default"]).problems
+            try WaitSurvey(of: [0], pollers, group: 1, search.database).report([0: "default"], schedules: []).overview
+                .problems
         }
     }
 

@@ -81,6 +81,8 @@ extension ExecutionState {
         switch event {
         case .nexusOperationStartedEventAttributes(let started):
             operations[index].start(token: started.operationToken, at: now)
+            // A repair may have renewed the id, by which the handler reports the result.
+            if !started.requestID.isEmpty { operations[index].scheduled.requestID = started.requestID }
         case .nexusOperationCancelRequestedEventAttributes(let cancel):
             operations[index].requestCancel(eventID: eventID, completedID: cancel.workflowTaskCompletedEventID, at: now)
         case .nexusOperationCancelRequestCompletedEventAttributes:

@@ -20,9 +20,16 @@ struct BatchCalls {
     }
 
     func startBatchOperation(_ call: any ServiceCall, _ asked: Temporal.StartBatchOperationRequest) {
-        let (name, bytes) = (asked.namespaceName, asked.encoded())
+        start(asked, nil, for: call)
+    }
+
+    /// All calls that start a job have an empty answer.
+    func start(_ asked: Temporal.StartBatchOperationRequest, _ variant: BatchVariant?, for call: any ServiceCall) {
+        let (name, bytes) = (asked.namespaceName, asked.encoded() + (variant?.encoded() ?? []))
         let limits = workflows.engine.namespaces.limits(of: name)
-        guard call.accept(unless: asked.problem(byteCount: bytes.count, limits)) else { return }
+        guard call.accept(unless: asked.problem(byteCount: bytes.count)),
+            variant != nil || call.accept(unless: asked.operation?.problem(limits))
+        else { return }
         var request = asked
         var known: Set<[UInt8]> = []
         request.executions += request.targetExecutions.map { .init(workflowID: $0.businessID, runID: $0.runID) }
@@ -30,7 +37,7 @@ struct BatchCalls {
         request.targetExecutions = []
         let fingerprint = bytes.reduce(0xCBF2_9CE4_8422_2325 as UInt64) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
         let start = ExecutionCommand.StartBatch(
-            request: request, totalCount: Int64(request.executions.count), fingerprint: fingerprint)
+            request: request, totalCount: Int64(request.executions.count), fingerprint: fingerprint, variant: variant)
         guard request.executions.isEmpty else { return propose(start, in: name, for: call) }
         let lists = VisibilityCalls(workflows: workflows, kind: request.runKind)
         guard let filter = lists.filter(request.visibilityQuery, call) else { return }
@@ -120,8 +127,8 @@ extension Temporal.StartBatchOperationRequest {
     var runKind: RunKind { operation?.runKind ?? .workflow }
     fileprivate var executionType: Temporal.ExecutionType { runKind == .activity ? .activity : .workflow }
 
-    fileprivate func problem(byteCount: Int, _ limits: RunLimits) -> String? {
-        guard let operation else { return "Batch operation is not set on request." }
+    fileprivate func problem(byteCount: Int) -> String? {
+        guard operation != nil else { return "Batch operation is not set on request." }
         if jobID.isEmpty || reason.isEmpty { return "\(jobID.isEmpty ? "JobId" : "Reason") is not set on request." }
         if visibilityQuery.allSatisfy(\.isWhitespace) == (executions.isEmpty && targetExecutions.isEmpty) {
             return "a batch job needs either a filter or a list of workflows"
@@ -138,6 +145,6 @@ extension Temporal.StartBatchOperationRequest {
             return "the request has \(byteCount) bytes, and a batch job may have \(BatchCalls.requestByteCountMax): "
                 + "use a filter, or several jobs"
         }
-        return operation.problem(limits)
+        return nil
     }
 }

@@ -151,7 +151,12 @@ extension BatchOperation {
             let type: String? = if case .type(let type) = asked.activity { type } else { nil }
             asked.activityOptions?.retryPolicy?.shortenDurations()
             commands = activities(type) { [asked] in
-                .activityOptions(
+                if job.variant?.pauses == true {
+                    return .pauseActivity(
+                        request: .init(workflowID: id, activityID: $0, runID: runID, identity: identity, reason: reason)
+                    )
+                }
+                return .activityOptions(
                     request: .init(
                         workflowID: id, activityID: $0, runID: runID, activityOptions: asked.activityOptions,
                         updateMask: asked.updateMask, restoreOriginal: asked.restoreOriginal))

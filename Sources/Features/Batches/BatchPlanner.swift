@@ -56,6 +56,7 @@ struct BatchPlanner {
     }
 
     private func steps(for run: Execution) throws -> [Step] {
+        if job.variant?.repairs == true { return try repairs(of: run) }
         if type == .resetWorkflow { return try resets(of: run) }
         guard run.kind == .workflow, wasOpen(run) else { return [try step(for: run, as: .run)] }
         switch type {
@@ -64,6 +65,20 @@ struct BatchPlanner {
             let last = try newest(inChainOf: run) ?? run
             return [try step(for: last, as: last.isRunning ? .newest : .run)]
         default: return [try step(for: run, as: .chain)]
+        }
+    }
+
+    /// The resets of children are parts. All have the request id of the job, so it repairs no workflow twice.
+    private func repairs(of run: Execution) throws -> [Step] {
+        let request = Temporal.ResetWorkflowExecutionRequest(
+            reason: job.request.reason, requestID: "batch/\(job.number)",
+            identity: job.request.operation?.identity ?? "")
+        var planner = RepairPlanner(reader, allowsRepeats: job.variant?.allowsRepeats == true, request: request)
+        guard try planner.result(for: run) == nil else { return [Step()] }
+        let repair = try planner.plan(run)
+        guard !repair.resets.isEmpty else { return [Step(problem: repair.plan.refusal)] }
+        return repair.resets.enumerated().map { index, reset in
+            Step(commands: [ExecutionCommand.reset(reset).encoded()], isPart: index < repair.resets.count - 1)
         }
     }
 

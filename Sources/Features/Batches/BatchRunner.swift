@@ -165,7 +165,7 @@ private final class BatchRunner {
         self.call = call
         var hasReturned = false
         defer { hasReturned = true }
-        ResetProposal(reset.request, in: namespace, for: call, workflows) { [self] reset in
+        ResetProposal(reset.request, repair: reset.repair, in: namespace, for: call, workflows) { [self] reset in
             guard !call.isCancelled else { return }
             self.call = nil
             step.commands = [ExecutionCommand.reset(reset).encoded()]

@@ -53,12 +53,13 @@ extension ExecutionCommand.StartBatch {
 extension Temporal.StartBatchOperationRequest {
     /// A reset of an earlier run would throw its workflow back, and repeat the work of all later ones.
     func forEndedRuns(_ filter: Condition) -> Condition {
-        guard operation?.type == .resetWorkflow else { return filter }
-        return .all(filter.conjuncts + [.term(Term(subject: .hasSuccessor(.oneOf([.integer(0)]))))])
+        operation?.type == .resetWorkflow ? filter.withoutSuccessors : filter
     }
 }
 
 extension Logic<Term> {
+    var withoutSuccessors: Self { .all(conjuncts + [.term(Term(subject: .hasSuccessor(.oneOf([.integer(0)]))))]) }
+
     /// For runs that were open at the start of a job, and may have ended since.
     var takingRunsAsOpen: Self {
         switch self {

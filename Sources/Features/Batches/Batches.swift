@@ -99,7 +99,7 @@ package final class Batches: Feature, JobKeeper {
                 number: engine.entryIndex, namespace: namespace, request: start.request, fingerprint: start.fingerprint,
                 state: .running, startedMilliseconds: milliseconds, totalCount: start.totalCount,
                 position: start.position, selection: engine.rules.jobsFollowWorkflows ? start.selection : nil,
-                principal: engine.entryPrincipal))
+                principal: engine.entryPrincipal, variant: engine.rules.hasRepairs ? start.variant : nil))
         changed.insert(engine.entryIndex)
     }
 

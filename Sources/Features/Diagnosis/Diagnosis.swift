@@ -12,6 +12,8 @@ package enum Diagnosis: FeatureCalls {
         let calls = DiagnosisCalls(workflows: workflows, router: router, cluster: cluster)
         router.serve(calls.getOverview)
         router.serve(calls.getWaits)
+        router.serve(calls.getFailures)
+        router.serve(calls.searchWorkflows)
         router.serve(calls.listQueues)
     }
 }

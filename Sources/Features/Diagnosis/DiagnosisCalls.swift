@@ -5,13 +5,13 @@ import RaftoralRouter
 import RaftoralStorage
 import RaftoralWorkflows
 
-/// `raftoral.DiagnosisService`. No call waits for a majority: they are needed most when there is none.
+/// `raftoral.DiagnosisService`. Only the search waits for a majority: the other calls are needed most when there is none.
 struct DiagnosisCalls {
     let workflows: Workflows
     unowned let router: Router
     let cluster: ClusterSurvey
 
-    /// Runs for which one call asks why they wait.
+    /// Runs for which one call asks why they wait or have failed.
     private static let runCountMax = 1_000
 
     func getOverview(_ call: any ServiceCall, _ request: GetOverviewRequest) {
@@ -23,7 +23,6 @@ struct DiagnosisCalls {
         }
         let asked = request.allNamespaces ? readable : [workflows.engine.namespaces[name]].compactMap { $0 }
         guard request.allNamespaces || !asked.isEmpty else { return call.failForUnknownNamespace(name) }
-        let names = Dictionary(uniqueKeysWithValues: asked.map { ($0.number, $0.name) })
         var (overview, nodes): (GetOverviewResponse?, ClusterSurvey.Result?) = (nil, nil)
         func answer() {
             guard var overview, let nodes else { return }
@@ -34,8 +33,14 @@ struct DiagnosisCalls {
                 overview.cluster = ClusterReport(health: overview.cluster.health, verdict: overview.cluster.verdict)
             }
             overview.namespaces = readable.map(\.name).ordered()
-            let roles: [(Method.Role, String)] = [(.admin, "admin"), (.operator_, "operator")]
-            overview.role = roles.first { router.caller(of: call, has: $0.0, in: name) }?.1 ?? "reader"
+            overview.role = role(of: call, in: name)
+            if var summary = overview.summary {
+                if overview.cluster.health != .well { summary.health = overview.cluster.health }
+                for (index, one) in summary.namespaces.enumerated() {
+                    summary.namespaces[index].role = role(of: call, in: one.name)
+                }
+                overview.summary = summary
+            }
             if !request.allNamespaces { overview.usage = asked.first.map(NamespaceUsage.init(of:)) }
             call.respond(overview)
         }
@@ -44,10 +49,10 @@ struct DiagnosisCalls {
             answer()
         }
         let stateMilliseconds = max(1, workflows.engine.newestMilliseconds)
-        let schedules = workflows.scheduleTroubles
-        let ofNamespaces = asked.compactMap(Finding.init(quotaOf:)) + asked.compactMap(Finding.init(importOf:))
-        survey(names.keys.ordered(), for: call) { survey throws(StorageError) in
-            var overview = try survey.overview(names, schedules: schedules, ofNamespaces: ofNamespaces)
+        let query = OverviewQuery(
+            asked, summarizing: request.allNamespaces || request.withSummary ? readable : nil, workflows)
+        survey(asked.map(\.number).ordered(), for: call) { survey throws(StorageError) in
+            var overview = try query.answer(survey)
             if !survey.pollers.hasLeader { overview.stateMilliseconds = stateMilliseconds }
             return overview
         } completion: {
@@ -56,10 +61,49 @@ struct DiagnosisCalls {
         }
     }
 
-    func getWaits(_ call: any ServiceCall, _ request: GetWaitsRequest) {
-        guard request.runIDs.count <= Self.runCountMax else {
-            return call.fail(.invalidArgument, "run_ids has more than \(Self.runCountMax) ids: ask in several calls")
+    private func role(of call: any ServiceCall, in namespace: String) -> String {
+        let roles: [(Method.Role, String)] = [(.admin, "admin"), (.operator_, "operator")]
+        return roles.first { router.caller(of: call, has: $0.0, in: namespace) }?.1 ?? "reader"
+    }
+
+    private static func problem(inRunIDs ids: [String]) -> String? {
+        ids.count > runCountMax ? "run_ids has more than \(runCountMax) ids: ask in several calls" : nil
+    }
+
+    func getFailures(_ call: any ServiceCall, _ request: GetFailuresRequest) {
+        guard call.accept(unless: Self.problem(inRunIDs: request.runIDs)),
+            let namespace = workflows.namespace(request.namespaceName, for: call)?.number
+        else { return }
+        workflows.runs.scan(for: call, of: namespace, mayBeStale: true) {
+            [group = workflows.group.id] database throws(StorageError) -> [UInt8] in
+            var response = GetFailuresResponse()
+            for id in request.runIDs {
+                guard let run = try RunReader(database, group: group).workflow("", run: id, in: namespace),
+                    var failure = try FailureIndex.failure(of: run, database)
+                else { continue }
+                failure.runID = id
+                response.failures.append(failure)
+            }
+            return response.encoded()
+        } completion: {
+            call.respond($0)
         }
+    }
+
+    func searchWorkflows(_ call: any ServiceCall, _ request: SearchWorkflowsRequest) {
+        guard
+            call.accept(
+                unless: request.text.isEmpty
+                    ? "text is empty: give a part of a workflow id" : Validation.name(request.text, "text"))
+        else { return }
+        VisibilityCalls(workflows: workflows).search(FilterSyntax(), in: request.namespaceName, for: call) {
+            search, _ throws(StorageError) in
+            try IDSearch(search: search, text: request.text).answer().encoded()
+        }
+    }
+
+    func getWaits(_ call: any ServiceCall, _ request: GetWaitsRequest) {
+        guard call.accept(unless: Self.problem(inRunIDs: request.runIDs)) else { return }
         guard let namespace = workflows.namespace(request.namespaceName, for: call)?.number else { return }
         survey([namespace], for: call) { [group = workflows.group.id] survey throws(StorageError) in
             GetWaitsResponse(

@@ -76,10 +76,13 @@ struct Explanation {
     private static func short(_ name: String) -> String { name.shortened(to: 100) }
 
     /// The first line of the failure's message, after its type.
+    static func detail(_ type: String, _ message: String) -> String {
+        let parts = [type, message.firstLine.inQuotes].filter { !$0.isEmpty }
+        return parts.isEmpty ? "." : ": " + parts.joined(separator: " ")
+    }
+
     private func failure(_ type: String = "") -> String {
-        let line = wait?.message.split(whereSeparator: \.isNewline).first.map { "\"\(String($0).shortened(to: 200))\"" }
-        let parts = [type, line ?? ""].filter { !$0.isEmpty }
-        return (parts.isEmpty ? "." : ": " + parts.joined(separator: " "))
+        Self.detail(type, wait?.message ?? "")
             + (isPolled ? "" : " No worker polls \(queue) now.")
     }
 

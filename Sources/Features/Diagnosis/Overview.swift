@@ -14,15 +14,8 @@ extension WaitSurvey {
     /// Workflow types that the overview names for one problem.
     private static let namedTypeCountMax = 10
 
-    /// - Parameter names: of the namespaces of the survey.
-    func overview(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble] = [], ofNamespaces: [Finding] = [])
-        throws(StorageError)
-        -> GetOverviewResponse
-    {
-        try report(names, schedules: schedules, ofNamespaces: ofNamespaces).overview
-    }
-
     /// With the findings that the overview only counts.
+    /// - Parameter names: of the namespaces of the survey.
     func report(_ names: [Namespace.Number: String], schedules: [ScheduleTrouble], ofNamespaces: [Finding] = [])
         throws(StorageError)
         -> (overview: GetOverviewResponse, findings: [Finding])
@@ -49,13 +42,9 @@ extension WaitSurvey {
         overview.types = Array(types.prefix(Self.typeCountMax))
         overview.omittedTypeCount = UInt32(types.count - overview.types.count)
         for namespace in names.keys {
-            let sql = "SELECT sum(count) FROM run_counts WHERE namespace = ? AND status = 1"
-            func running(_ kind: RunKind) throws(StorageError) -> UInt64 {
-                UInt64(clamping: try database.number(sql, .int(kind.section(of: namespace))))
-            }
-            overview.runningCount += try running(.workflow)
-            overview.runningActivityCount += try running(.activity)
-            overview.runningOperationCount += try running(.operation)
+            overview.runningCount += try runningCount(of: .workflow, in: namespace)
+            overview.runningActivityCount += try runningCount(of: .activity, in: namespace)
+            overview.runningOperationCount += try runningCount(of: .operation, in: namespace)
         }
         overview.health = problems.isEmpty ? .well : .warning
         overview.verdict = Self.verdict(overview, problemCount: problems.count)
@@ -65,7 +54,12 @@ extension WaitSurvey {
         return (overview, findings)
     }
 
-    private static func count(_ entries: [Entry]) -> UInt64 {
+    func runningCount(of kind: RunKind, in namespace: Namespace.Number) throws(StorageError) -> UInt64 {
+        let sql = "SELECT sum(count) FROM run_counts WHERE namespace = ? AND status = 1"
+        return UInt64(clamping: try database.number(sql, .int(kind.section(of: namespace))))
+    }
+
+    static func count(_ entries: [Entry]) -> UInt64 {
         entries.reduce(0) { $0 + UInt64(clamping: $1.group.count) }
     }
 
@@ -91,7 +85,7 @@ extension WaitSurvey {
     }
 
     /// The largest first; each with its oldest group first.
-    private var groupedProblems: [[Entry]] {
+    var groupedProblems: [[Entry]] {
         let stuck = entries.filter(\.reason.isStuck).ordered {
             ($0.oldest?.sinceMilliseconds ?? 0, $0.group.id) < ($1.oldest?.sinceMilliseconds ?? 0, $1.group.id)
         }

@@ -20,11 +20,12 @@ final class ResetProposal {
 
     /// - Parameter completion: proposes the command. It is not called if the call fails.
     init(
-        _ request: Temporal.ResetWorkflowExecutionRequest, in namespace: String, for call: any ServiceCall,
+        _ request: Temporal.ResetWorkflowExecutionRequest, repair: Repair? = nil, in namespace: String,
+        for call: any ServiceCall,
         _ workflows: Workflows,
         completion: @escaping (ExecutionCommand.Reset) -> Void
     ) {
-        reset = .init(runID: workflows.node.makeRunID(), request: request)
+        reset = .init(runID: workflows.node.makeRunID(), request: request, repair: repair)
         (self.namespace, self.call, self.workflows, self.completion) = (namespace, call, workflows, completion)
     }
 
@@ -46,7 +47,7 @@ final class ResetProposal {
     private func findChildren(of base: Execution, completion: @escaping () -> Void) {
         guard workflows.engine.rules.boundsEntries else { return completion() }
         workflows.runs.withHistory(of: base, for: call) { [self] in
-            let children = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID)
+            let children = base.reset.openChildren(before: reset.request.workflowTaskFinishEventID, reset.repair)
             guard !children.isEmpty else { return completion() }
             let chains = chains(beside: base)
             workflows.runs.scan(for: call, of: base.namespace?.number) { database throws(StorageError) in

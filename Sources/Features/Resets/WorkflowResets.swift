@@ -3,9 +3,10 @@ import RaftoralRouter
 import RaftoralTemporalMessages
 import RaftoralWorkflows
 
-/// Serves the call that resets a workflow to an earlier workflow task.
+/// Serves the calls that reset a workflow: to an earlier workflow task, or to just before its fault.
 package enum WorkflowResets: FeatureCalls {
     package static func start(in workflows: Workflows, _ router: Router) {
+        RepairCalls(workflows: workflows).register(on: router)
         router.serve { (call, asked: Temporal.ResetWorkflowExecutionRequest) in
             guard call.accept(asked.workflowExecution),
                 call.accept(

@@ -30,7 +30,7 @@ enum AttributeIndex: RunIndex {
                 """
                 CREATE VIEW execution_attributes AS SELECT
                     run, name, iif(form = \(Form.bool.rawValue), iif(value, 'true', 'false'), value) AS value
-                    FROM run_attributes WHERE form <= \(Form.bool.rawValue);
+                    FROM run_attributes WHERE form <= \(Form.bool.rawValue) AND name != '\(FailureIndex.attribute)';
                 """)
         }
         tables.descriptionRemoval = "DROP VIEW IF EXISTS execution_attributes;"
@@ -42,6 +42,7 @@ enum AttributeIndex: RunIndex {
     static func update(
         _ run: LogIndex, from old: ExecutionState?, to new: ExecutionState, in database: StateDatabase
     ) throws(StorageError) {
+        try FailureIndex.update(run, from: old, to: new, in: database)
         let before = old?.listedAttributes?.indexedFields ?? [:]
         let after = new.listedAttributes?.indexedFields ?? [:]
         guard !before.isEmpty || !after.isEmpty else { return }

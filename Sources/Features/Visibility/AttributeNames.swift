@@ -109,6 +109,7 @@ struct AttributeNames {
             throw .unsupported("Raftoral does not maintain the search attribute '\(name)'")
         }
         if name == "RaftoralHasSuccessor" { return .hasSuccessor }
+        if name == FailureIndex.attribute { return .custom(name, .keyword) }
         if used.contains(name) { return .custom(name, nil) }
         if let column = WaitColumn(name: name) { return .wait(column) }
         if let type = Self.predefined["Temporal" + name] { return .custom("Temporal" + name, type) }

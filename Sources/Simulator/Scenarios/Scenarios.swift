@@ -74,6 +74,8 @@ public enum ScenarioKind: Sendable {
     case quotas
     /// A family of runs is exported, and imported into another namespace.
     case move
+    /// Batch jobs and a call repair failed workflows.
+    case repair
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
@@ -82,7 +84,7 @@ public enum ScenarioKind: Sendable {
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
         .schedule, .urls, .coldStorage,
         .children, .cancellation, .attributes, .cron, .reset, .withStart, .controls, .standaloneEnds, .registry,
-        .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas, .move,
+        .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas, .move, .repair,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -120,6 +122,7 @@ public enum ScenarioKind: Sendable {
         case .stoppedJob: Script(client, rule: StoppedJobScenario.rule, write: StoppedJobScenario.write)
         case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
         case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
+        case .repair: Script(client, rule: RepairScenario.rule, write: RepairScenario.write)
         case .quotas: Script(client, rule: QuotaScenario.rule, write: QuotaScenario.write)
         }
     }

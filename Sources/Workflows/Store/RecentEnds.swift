@@ -21,12 +21,17 @@ package struct RecentEnds {
 
     private var counts: [Key: (ended: Int64, failed: Int64)] = [:]
 
-    mutating func add(_ state: ExecutionState) {
+    mutating func add(_ state: ExecutionState) { change(state, ended: 1, failed: state.hasOpenFailure ? 1 : 0) }
+
+    /// A failed run that is reset must not keep the verdict at a warning.
+    mutating func removeFailure(of state: ExecutionState) { change(state, ended: 0, failed: -1) }
+
+    private mutating func change(_ state: ExecutionState, ended: Int64, failed: Int64) {
         let key = Key(
             period: state.closedMilliseconds / Self.periodMilliseconds, namespace: Int64(state.namespace),
             type: UTF8Key(state.request.workflowType.name))
         let old = counts[key] ?? (0, 0)
-        counts[key] = (old.ended + 1, old.failed + (state.status == .failed || state.status == .timedOut ? 1 : 0))
+        counts[key] = (old.ended + ended, old.failed + failed)
     }
 
     mutating func finish(in database: StateDatabase) throws(StorageError) {

@@ -55,6 +55,20 @@ package struct RunReader {
         return try database.first(sql, [.index(index)]) { row in Result { try run(from: row) } }
     }
 
+    /// A run of a workflow of this namespace, without events. Either id may be empty, and that of the run may be of either API.
+    package func workflow(_ workflowID: String, run id: String, in namespace: Namespace.Number) throws(StorageError)
+        -> Execution?
+    {
+        let name =
+            RunID(id).flatMap { $0.group == group ? RunName.index($0.index) : nil }
+            ?? RunName(workflowID: workflowID, runID: id, in: namespace)
+        guard let index = try index(of: name), case .success(let run)? = try runWithoutEvents(index),
+            run.state.namespace == namespace, run.kind == .workflow, !run.state.isDeleted,
+            workflowID.isEmpty || workflowID.isExactly(run.request.workflowID)
+        else { return nil }
+        return run
+    }
+
     /// With its whole history if that is no larger than `byteCountMax`, and else with the events that it needs.
     package func run(_ index: LogIndex, byteCountMax: Int = .max) throws -> Execution? {
         guard let run = try runWithoutEvents(index)?.get() else { return nil }

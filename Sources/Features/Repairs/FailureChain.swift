@@ -1,0 +1,88 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralProtobuf
+import RaftoralTemporalMessages
+
+/// A failure with its causes, reduced to what groups and repairs need.
+struct FailureChain {
+    /// Levels of causes that failure groups and repairs read.
+    private static let causeCountMax = 20
+    /// The part of a failure's message that failure groups and repairs read.
+    private static let messageByteCountMax = 1_000
+
+    /// The outermost step that the failure names. Those within it belong to other runs.
+    private(set) var step: (kind: RunStep.Kind, name: String, eventID: Int64)?
+    /// The type and the message of what the step has raised, or else of the outermost failure.
+    private(set) var cause = ""
+    private(set) var message = ""
+    private var messages: [String] = []
+    /// A codec has replaced each message by the same placeholder.
+    private var isEncoded = false
+
+    init(_ bytes: [UInt8]) {
+        var (rest, wantsCause) = (bytes, true)
+        while !rest.isEmpty, messages.count < Self.causeCountMax, let failure = Temporal.Failure(reading: rest) {
+            let text = failure.message.shortened(to: Self.messageByteCountMax)
+            messages.append(text)
+            isEncoded = isEncoded || !failure.encodedAttributes.isEmpty
+            if wantsCause { (cause, message) = (failure.typeName.shortened(to: 100), text) }
+            let named = Self.step(of: failure, NumberedFields(rest[...]))
+            if step == nil { step = named }
+            (rest, wantsCause) = (failure.cause, named != nil)
+        }
+    }
+
+    private static func step(of failure: Temporal.Failure, _ fields: NumberedFields)
+        -> (kind: RunStep.Kind, name: String, eventID: Int64)?
+    {
+        if let info = fields.parts(FailureField.activityFailureInfo).last {
+            let name = info.parts(ActivityFailureField.activityType).last?.text(TypeNameField.name) ?? ""
+            return (.activity, name, Int64(clamping: info.number(ActivityFailureField.scheduledEventID) ?? 0))
+        }
+        if let info = fields.parts(FailureField.childWorkflowExecutionFailureInfo).last {
+            let name = info.parts(ChildFailureField.workflowType).last?.text(TypeNameField.name) ?? ""
+            return (.child, name, Int64(clamping: info.number(ChildFailureField.initiatedEventID) ?? 0))
+        }
+        guard case .nexusOperationExecutionFailureInfo(let info) = failure.failureInfo else { return nil }
+        return (.operation, info.operation, info.scheduledEventID)
+    }
+
+    /// Whether this failure wraps the other one, or quotes its message. A short message could be there by chance.
+    func mentions(_ other: FailureChain) -> Bool {
+        if isEncoded { return !cause.isEmpty && cause == other.cause }
+        guard !other.message.isEmpty else { return false }
+        return messages.contains { $0 == other.message || other.message.utf8.count >= 8 && $0.includes(other.message) }
+    }
+
+    /// The cause and the message, without what differs from run to run: quoted texts, and words with a digit or an @.
+    var pattern: String {
+        var closingQuote: Character?
+        let words = message.firstLine.split(separator: " ").filter { word in
+            var rest = word
+            if closingQuote == nil, word.first == "'" || word.first == "\"" { closingQuote = rest.popFirst() }
+            guard let quote = closingQuote else { return !word.contains { $0.isNumber || $0 == "@" } }
+            if rest.contains(quote) { closingQuote = nil }
+            return false
+        }
+        return cause + ":" + words.prefix(12).joined(separator: " ")
+    }
+}
+
+extension String {
+    var firstLine: String { String(drop(while: \.isNewline).prefix { !$0.isNewline }).shortened(to: 200) }
+
+    /// A message that is in quotes already, as that of Python's `KeyError` is, gets no second pair.
+    var inQuotes: String {
+        isEmpty || count > 1 && first == last && (first == "'" || first == "\"") ? self : "\"\(self)\""
+    }
+
+    func includes(_ part: String) -> Bool { text(after: part, upTo: "") != nil }
+
+    /// The text between the first `marker` and the next of the ASCII characters of `ends`.
+    func text(after marker: String, upTo ends: String) -> String? {
+        var rest = utf8[...]
+        while !rest.isEmpty, !rest.starts(with: marker.utf8) { rest = rest.dropFirst() }
+        guard !rest.isEmpty else { return nil }
+        return String(decoding: rest.dropFirst(marker.utf8.count).prefix { !ends.utf8.contains($0) }, as: UTF8.self)
+    }
+}

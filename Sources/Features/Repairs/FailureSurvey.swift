@@ -1,0 +1,107 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralMessages
+import RaftoralStorage
+import RaftoralWorkflows
+
+/// Counts the failed runs of each group, with bounded work, on a thread of the store.
+struct FailureSurvey {
+    /// Failure groups that the overview lists. It counts the others.
+    static let listedGroupCountMax = 50
+    /// Failure groups of one namespace that the overview finds, and recent failed runs whose groups it adds to these.
+    static let foundGroupCountMax: Int64 = 200
+    /// Failed runs that one overview counts.
+    static let countedRunCountMax: Int64 = 200_000
+    /// Failed runs for which one overview checks whether their workflow was started again.
+    static let checkedRunCountMax: Int64 = 5_000
+
+    private let database: StateDatabase
+    private var groups: [(report: FailureGroup, rows: SQL)] = []
+    private var countBudget = countedRunCountMax
+    private var checkBudget = checkedRunCountMax
+    /// By the names of namespaces.
+    private(set) var counts: [String: UInt64] = [:]
+
+    init(_ database: StateDatabase) { self.database = database }
+
+    /// - Parameter expiry: runs that ended before this time count as absent.
+    mutating func add(_ namespace: Namespace.Number, name: String, expiry: Int64) throws(StorageError) {
+        let all: SQL = """
+            FROM run_attributes AS a INDEXED BY attributes_by_value
+            WHERE namespace = \(Int64(namespace)) AND name = \(.text(FailureIndex.attribute)) AND form = \(AttributeIndex.Form.string.rawValue)
+            """
+        for id in try groupIDs(all, in: namespace) {
+            var rows: SQL = "\(all) AND value = \(.text(id)) AND closed_ms >= \(expiry)"
+            var count = try number("SELECT count(*) FROM (SELECT 1 \(rows) LIMIT \(max(100, countBudget)))")
+            let isEstimate = count > checkBudget || count >= max(100, countBudget)
+            countBudget -= count
+            if !isEstimate {
+                checkBudget -= count
+                rows =
+                    "\(rows) AND (SELECT \(Condition.all([]).withoutSuccessors.sql) FROM run_states AS r WHERE r.run = a.run)"
+                count = try number("SELECT count(*) \(rows)")
+            }
+            guard count > 0 else { continue }
+            let last = try number("SELECT closed_ms \(rows) ORDER BY closed_ms DESC LIMIT 1")
+            let report = FailureGroup(
+                namespace: name, count: UInt64(count), query: FailureIndex.query(id), lastMilliseconds: last,
+                newest: RunFailure(),
+                isEstimate: isEstimate)
+            groups.append((report, rows))
+            counts[name, default: 0] += report.count
+        }
+    }
+
+    /// Seeks from group to group. If there are too many, those of the latest failures must not be missing.
+    private func groupIDs(_ rows: SQL, in namespace: Namespace.Number) throws(StorageError) -> [String] {
+        var ids: [String] = []
+        let countMax = groups.count < WaitSurvey.groupCountMax ? Self.foundGroupCountMax : 1
+        while ids.count < countMax {
+            let next: SQL = "SELECT value \(rows) AND value > \(.text(ids.last ?? "")) ORDER BY value LIMIT 1"
+            guard let id = try database.first(next.text, next.values, { $0.text(0) }) else { return ids }
+            ids.append(id)
+        }
+        try database.each(
+            sql: """
+                SELECT value FROM (SELECT run FROM run_states INDEXED BY states_by_status WHERE namespace = \(Int64(namespace)) AND status = 3
+                ORDER BY closed_ms DESC LIMIT \(countMax)) CROSS JOIN run_attributes USING (run) WHERE name = \(.text(FailureIndex.attribute))
+                """
+        ) { ids.append($0.text(0)) }
+        return Set(ids).ordered()
+    }
+
+    /// These statements have few shapes, so the connection keeps them.
+    private func number(_ sql: SQL) throws(StorageError) -> Int64 {
+        try database.first(sql.text, sql.values) { $0.integer(0) } ?? 0
+    }
+
+    /// Lists the largest groups of these namespaces.
+    func list(of names: Set<String>, in overview: inout GetOverviewResponse, _ survey: WaitSurvey) throws(StorageError)
+    {
+        let own = groups.filter { names.contains($0.report.namespace) }.ordered {
+            ($0.report.count, $0.report.lastMilliseconds) > ($1.report.count, $1.report.lastMilliseconds)
+        }
+        for (counted, rows) in own.prefix(Self.listedGroupCountMax) {
+            let newest = try number("SELECT run \(rows) ORDER BY closed_ms DESC LIMIT 1")
+            guard let run = try survey.run(LogIndex(UInt64(clamping: newest))),
+                let failure = try FailureIndex.failure(of: run, database)
+            else { continue }
+            var report = counted
+            (report.type, report.newest) = (run.request.workflowType.name, failure)
+            report.firstMilliseconds = try number("SELECT closed_ms \(rows) ORDER BY closed_ms LIMIT 1")
+            overview.failures.append(report)
+        }
+        overview.failures = overview.failures.ordered { $0.lastMilliseconds > $1.lastMilliseconds }
+        overview.omittedFailureCount = UInt32(own.count - overview.failures.count)
+        overview.add(failedCount: own.reduce(0) { $0 + $1.report.count })
+    }
+}
+
+extension GetOverviewResponse {
+    /// Single failures are normal in many applications, so only a jump changes the health. Its sentence then stands for this one.
+    mutating func add(failedCount count: UInt64) {
+        failedCount = count
+        guard count > 0, !problems.contains(where: { $0.reason == .runsFail }) else { return }
+        verdict += count == 1 ? " 1 workflow has failed." : " \(count) workflows have failed."
+    }
+}

@@ -1,0 +1,161 @@
+import RaftoralBase
+import RaftoralEngine
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralStorage
+import RaftoralTemporalMessages
+import RaftoralWorkflows
+
+/// A plan, and the resets that carry it out: those of children before that of their parent. A plan with an obstacle has none.
+struct PlannedRepair: Sendable {
+    var plan: RepairPlan
+    var resets: [ExecutionCommand.Reset] = []
+}
+
+/// Plans the repair of one run and of its failed children, on a thread of the store.
+struct RepairPlanner {
+    /// Runs that one repair resets: a workflow and its failed descendants.
+    static let repairedRunCountMax = 2_500
+    /// Levels of children that one repair follows.
+    static let repairedLevelCountMax = 16
+
+    private let reader: RunReader
+    private let allowsRepeats: Bool
+    /// Has the reason, the identity and the request id of all resets.
+    private let request: Temporal.ResetWorkflowExecutionRequest
+    private var runCount = 0
+    /// The size of the histories that it has read.
+    private(set) var byteCount = 0
+
+    init(_ reader: RunReader, allowsRepeats: Bool, request: Temporal.ResetWorkflowExecutionRequest = .init()) {
+        (self.reader, self.allowsRepeats, self.request) = (reader, allowsRepeats, request)
+    }
+
+    /// The newest run of the workflow, if this same request has made it.
+    func result(for run: Execution) throws(StorageError) -> Execution? {
+        try newest(run.request.workflowID, beside: run).flatMap { isResult($0) ? $0 : nil }
+    }
+
+    private func isResult(_ run: Execution) -> Bool {
+        !request.requestID.isEmpty && run.state.resetRequestID.isExactly(request.requestID)
+    }
+
+    /// - Parameter eventID: not 0: describes an ordinary reset to this event.
+    mutating func plan(_ run: Execution, eventID: Int64 = 0, level: Int = 0) throws(StorageError) -> PlannedRepair {
+        var repair = PlannedRepair(plan: RepairPlan(workflowID: run.request.workflowID, runID: run.state.runID))
+        do {
+            if eventID == 0 {
+                try fill(&repair, run, level: level)
+            } else {
+                try describe(&repair.plan, run, eventID: eventID)
+            }
+        } catch {
+            if let error = error as? StorageError { throw error }
+            repair.plan.obstacle = (error as? RepairObstacle)?.text ?? "The run cannot be read: \(error)."
+            repair.resets = []
+        }
+        return repair
+    }
+
+    private mutating func describe(_ plan: inout RepairPlan, _ run: Execution, eventID: Int64) throws {
+        let whole = try read(run)
+        guard whole.reset.hasPoint(before: eventID) else {
+            throw RepairObstacle("Event \(eventID) does not end a workflow task. Choose a WorkflowTaskCompleted event.")
+        }
+        let steps = RunSteps(whole.history)
+        let retried = Set(steps.open(at: eventID).filter { $0.kind == .activity }.map(\.eventID))
+        plan.describe(
+            RepairPoint(eventID: eventID, faultID: 0, summary: "Continue from event \(eventID).", retried: retried),
+            steps)
+    }
+
+    private mutating func fill(_ repair: inout PlannedRepair, _ run: Execution, level: Int) throws {
+        runCount += 1
+        guard runCount <= Self.repairedRunCountMax, level <= Self.repairedLevelCountMax else {
+            throw RepairObstacle("Too many child workflows have failed for one reset. Retry the children first.")
+        }
+        guard try newest(run.request.workflowID, beside: run)?.id == run.id else {
+            throw RepairObstacle(
+                "The workflow has a newer run, whose steps a retry of this run would repeat. Use the newest run.")
+        }
+        var (point, steps) = try findPoint(of: run)
+        if !run.isRunning { try addChildren(of: run, steps, &point, to: &repair, level: level) }
+        repair.plan.describe(point, steps)
+        if level == 0, run.state.parent != nil, !run.isRunning {
+            repair.plan.add(warnings: [
+                "The parent workflow does not get the new result. If it has failed too, retry the parent instead."
+            ])
+        }
+        let earlier = steps.begun(from: point.eventID, before: point.faultID)
+        if let step = earlier.first(where: { $0.outcome != .failed && !point.retried.contains($0.eventID) }) {
+            try requireRepeats(&repair, "The \(step.title) began before the fault, and would run again.")
+        }
+        var reset = ExecutionCommand.Reset(request: request)
+        (reset.request.workflowExecution, reset.request.workflowTaskFinishEventID) = (run.execution, point.eventID)
+        reset.repair = Repair(
+            previousStartedEventID: run.workflowTask.previousStartedEventID,
+            retriedEventIDs: point.retried.filter { $0 < point.eventID }.ordered())
+        repair.resets.append(reset)
+    }
+
+    private func requireRepeats(_ repair: inout PlannedRepair, _ reason: String) throws(RepairObstacle) {
+        repair.plan.needsRepeats = true
+        guard allowsRepeats else { throw RepairObstacle("\(reason) If that is harmless, allow repeats.") }
+        repair.plan.add(warnings: [reason])
+    }
+
+    /// The history is released before those of the children are read.
+    private mutating func findPoint(of run: Execution) throws -> (RepairPoint, RunSteps) {
+        let history = try read(run).history
+        let steps = RunSteps(history)
+        return (try RepairPoint.find(in: history, steps, replayError: run.trouble.replayError), steps)
+    }
+
+    /// A child that started again would repeat all its steps. So the new run takes it over, after a repair of its own.
+    private mutating func addChildren(
+        of run: Execution, _ steps: RunSteps, _ point: inout RepairPoint, to repair: inout PlannedRepair, level: Int
+    ) throws {
+        for step in steps.open(at: point.eventID) where step.endID == .max || point.retried.contains(step.eventID) {
+            guard let child = step.child, let own = try plan(child: child, of: run, level: level + 1) else { continue }
+            if own.plan.obstacle.isEmpty {
+                repair.resets += own.resets
+                repair.plan.include(own.plan)
+            } else if own.plan.needsRepeats || runCount > Self.repairedRunCountMax {
+                repair.plan.needsRepeats = own.plan.needsRepeats
+                throw RepairObstacle("In \(step.title): \(own.plan.obstacle)")
+            } else if step.eventID == point.failedStep?.eventID {
+                repair = PlannedRepair(plan: RepairPlan(workflowID: repair.plan.workflowID, runID: repair.plan.runID))
+                try requireRepeats(
+                    &repair, "The \(step.title) cannot be reset, and would run again from its beginning.")
+                point.eventID = step.taskID
+                return try addChildren(of: run, steps, &point, to: &repair, level: level)
+            } else {
+                point.retried.remove(step.eventID)
+                repair.plan.add(warnings: ["The \(step.title) cannot be retried, and keeps its outcome."])
+            }
+        }
+    }
+
+    /// Nil: the child needs no repair, or has had it.
+    private mutating func plan(child: Temporal.WorkflowExecution, of parent: Execution, level: Int) throws(StorageError)
+        -> PlannedRepair?
+    {
+        guard let last = try newest(child.workflowID, beside: parent), last.state.firstRunID == child.runID else {
+            return PlannedRepair(
+                plan: RepairPlan(obstacle: "The run is no longer stored, or its workflow was started again."))
+        }
+        if last.isRunning || last.state.status == .completed || isResult(last) { return nil }
+        return try plan(last, level: level)
+    }
+
+    private mutating func read(_ run: Execution) throws -> Execution {
+        guard !run.isSwiftWorkflow else { throw RepairObstacle("A Swift workflow cannot be reset. Start it again.") }
+        guard let whole = try reader.run(run.id.index) else { throw RepairObstacle("The run has been deleted.") }
+        byteCount += whole.history.byteCount
+        return whole
+    }
+
+    private func newest(_ workflowID: String, beside run: Execution) throws(StorageError) -> Execution? {
+        try reader.workflow(workflowID, run: "", in: run.state.namespace)
+    }
+}

@@ -91,10 +91,10 @@ export function activities(visit) {
     h("form", { role: "search", onsubmit },
       h("input", { type: "search", name: "q", value: query, "aria-label": "Filter", placeholder: "A filter: ActivityType = 'resize'" })),
     rows && (rows.length
-      ? table("activities", ["Status", "Activity id.main", "Type", "Waiting for.wide", "Started.number"], rows.map((row) => ({
+      ? table("activities", ["Status", "Activity id.main", "Type", "Waiting for.wide", "Started.number", "Ended.number"], rows.map((row) => ({
         key: row.runId,
         cells: [runState(row.status, waits.get(row.runId)), id(row.activityId, href("activities", { id: row.activityId, run: row.runId })),
-          name(row.activityType?.name), name(waits.get(row.runId)?.summary), when(row.scheduleTime)],
+          name(row.activityType?.name), name(waits.get(row.runId)?.summary), stamp(row.scheduleTime), stamp(row.closeTime)],
       })))
       : empty(query ? "No activity matches" : "No standalone activities yet",
         h("p", "Clients start these directly. The activities of a workflow are in its timeline."))),

@@ -58,7 +58,7 @@ export function command(program, flags, ...names) {
 
 /** @param {string} [namespace] */
 function mayOperate(namespace) {
-  const role = shared.overview?.role;
+  const role = (shared.overview?.summary?.namespaces?.find(({ name }) => name === namespace) ?? shared.overview)?.role;
   return ["operator", "admin"].includes(role ?? "");
 }
 

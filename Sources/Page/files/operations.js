@@ -3,7 +3,7 @@ import { identity } from "./actions.js";
 import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { clip } from "./format.js";
-import { empty, heading, name, Pages, runState, table, when } from "./parts.js";
+import { empty, heading, name, Pages, runState, stamp, table } from "./parts.js";
 import { refresh } from "./visit.js";
 
 const COLUMNS = ["Status", "Operation id.main", "Endpoint", "Waiting for.wide", "Started.number", "Actions"];
@@ -42,7 +42,7 @@ export function operations(visit) {
       ? table("operations", COLUMNS, rows.map((row) => ({
         key: row.runId,
         cells: [runState(row.status, waits.get(row.runId)), name(row.operationId), name(`${row.endpoint}: ${row.operation}`),
-          name(waits.get(row.runId)?.summary), when(row.scheduleTime),
+          name(waits.get(row.runId)?.summary), stamp(row.scheduleTime),
           !row.closeTime && h("div.buttons", action("Cancel", row), action("Terminate", row))],
       })))
       : empty(query ? "No operation matches" : "No standalone Nexus operations yet")),

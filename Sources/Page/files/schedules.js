@@ -80,7 +80,7 @@ function details(scheduleId, description) {
       table("recent", ["Status", "Workflow id.main.wide", "Started.number"], [...info.recentActions].reverse().map((action) => ({
         key: action.startWorkflowResult?.runId,
         cells: [runState(action.startWorkflowStatus), id(action.startWorkflowResult?.workflowId, runHref(action.startWorkflowResult)),
-          when(action.actualTime)],
+          stamp(action.actualTime)],
       }))),
       h("p", link(href("workflows", { q: `TemporalScheduledById = ${quote(scheduleId)}` }), "All runs of this schedule")),
     ],

@@ -79,11 +79,17 @@ function scheduleForm(original, isNew) {
 
 /** @param {Form<Schedule>} form @param {Values} values @returns {Flags} */
 function scheduleFlags(form, values) {
-  const lacking = form.changed(values).filter(({ flag }) => /retry|attempts|priority|fairness|version|summary|details/.test(flag));
   const { flags, emptied } = form.flags(values);
-  if (lacking.length) throw new NoCommand(`No raftoral command sets this for a schedule: ${labelsOf(lacking)}.`);
-  const clear = emptied.filter(({ field }) => field.isOptional && !field.isCheck).map(({ field }) => field.name);
-  return { ...flags, clear, "no-pause-on-failure": flags["pause-on-failure"] === false };
+  const clear = new Set(emptied.filter(({ field }) => field.isOptional && !field.isCheck).map(({ field }) => field.name));
+  for (const name of ["summary", "details"]) if (clear.delete(name)) flags[name] = [""];
+  // The command clears these only as a group, so the values that remain are given again.
+  for (const [group, pattern] of Object.entries({ retry: /retry|attempts/, priority: /priority|fairness/ })) {
+    const members = form.options.filter(({ flag }) => pattern.test(flag));
+    if (!members.filter(({ flag }) => clear.delete(flag)).length) continue;
+    clear.add(group);
+    for (const { flag, words } of members) flags[flag] = words(values[flag], "");
+  }
+  return { clear: [...clear], ...flags, "no-pause-on-failure": flags["pause-on-failure"] === false };
 }
 
 export function createSchedule() {
@@ -107,7 +113,8 @@ export function createSchedule() {
 /** @param {string} scheduleId @param {Calls["DescribeSchedule"]} description */
 export function editSchedule(scheduleId, { schedule: original = {}, conflictToken }) {
   const form = scheduleForm(original, false);
-  const describe = () => call("DescribeSchedule", { namespace: route().namespace, scheduleId });
+  const { namespace } = route();
+  const describe = () => call("DescribeSchedule", { namespace, scheduleId });
 
   /** @param {unknown} error */
   async function explain(error) {
@@ -133,7 +140,7 @@ export function editSchedule(scheduleId, { schedule: original = {}, conflictToke
       // The remaining runs count down without a new conflict token, so the copy from the opening of the dialog would add runs.
       const schedule = form.apply(values, (await describe()).schedule);
       dropEmptyRetries(workflowOf(schedule));
-      await send("UpdateSchedule", { scheduleId, schedule, conflictToken, requestId }).catch(explain);
+      await send("UpdateSchedule", { namespace, scheduleId, schedule, conflictToken, requestId }).catch(explain);
       return "The schedule is saved.";
     },
   });

@@ -1,6 +1,6 @@
 // Starting a workflow, from scratch or like an earlier run.
 import { identity } from "./actions.js";
-import { randomId } from "./api.js";
+import { asCallError, randomId } from "./api.js";
 import { command, NoCommand, openAction, send } from "./dialog.js";
 import { DURATION, Form, labelsOf, optionsOf, policy, TEXT } from "./form.js";
 import { clip, span } from "./format.js";
@@ -9,6 +9,7 @@ import { basicOptions, dropEmptyRetries, furtherOptions, withoutSwiftQueue } fro
 
 /** @typedef {Requests["StartWorkflowExecution"]} Start */
 
+const ALREADY_EXISTS = 6;
 /** These search attributes describe what happened to the earlier run, and not how it was started. */
 const SERVER_ATTRIBUTES = new RegExp("^(BuildIds|BinaryChecksums|RaftoralWaitsFor|Temporal(Scheduled|ExternalPayload|ChangeVersion"
   + "|(Used)?WorkerDeployment|WorkflowVersioning|PauseInfo|ReportedProblems).*)$");
@@ -39,6 +40,14 @@ function startForm(original) {
   ], original);
 }
 
+/** @param {unknown} error @returns {never} */
+function explainTakenId(error) {
+  const { code, message } = asCallError(error);
+  if (code !== ALREADY_EXISTS) throw error;
+  throw new Error(`${/running/.test(message) ? "A running" : "An ended"} workflow already has this id. `
+    + 'Enter another id, or choose what should happen under "If the id is taken".');
+}
+
 /** @param {Pick<Action, "title" | "text">} heading @param {Start} original @param {Flags} [like] names the run that it comes from */
 function open(heading, original, like) {
   const form = startForm(original);
@@ -54,7 +63,7 @@ function open(heading, original, like) {
     async perform(values, requestId) {
       const request = form.apply(values);
       dropEmptyRetries(request);
-      const { runId, started } = await send("StartWorkflowExecution", { ...request, identity, requestId });
+      const { runId, started } = await send("StartWorkflowExecution", { ...request, identity, requestId }).catch(explainTakenId);
       location.hash = runHref({ workflowId: request.workflowId, runId });
       return started || values["id-conflict"] !== "use-existing" ? "The workflow has started." : "This workflow was already running.";
     },

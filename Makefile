@@ -70,10 +70,20 @@ test: deps ## all tests that must pass before a commit; PARTS="xctest python" ru
 quick: deps ## build and test one module: MODULE=Engine, and FILTER=PATTERN for some of its tests
 	@scripts/quick.sh '$(MODULE)' '$(value FILTER)'
 
-bench-workflows: build ## workflows, compared with Temporal's server and DBOS; ROWS="rates steps", FORMER=PROGRAM
-	@scripts/deps.sh gcc binutils libnghttp2-dev util-linux iproute2 valgrind postgresql
-	@python=$$(scripts/venv.sh) && $$python -m pip install --quiet --disable-pip-version-check -r Benchmarks/requirements.txt && \
-		PROGRAMS=$(BUILT) $$python Benchmarks/workflows.py $(if $(FORMER),--former $(FORMER)) $(ROWS)
+# The benchmarks skip a peer that could not be installed.
+INSTALL_PEERS = scripts/deps.sh postgresql; \
+	$$(scripts/venv.sh) -m pip install --quiet --disable-pip-version-check -r Benchmarks/requirements.txt || true
+
+bench-workflows: build ## workflows, compared with Temporal's server and DBOS; ROWS="rates python", FORMER=PROGRAM
+	@scripts/deps.sh gcc binutils libnghttp2-dev util-linux iproute2 valgrind
+	@$(INSTALL_PEERS)
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/workflows.py $(if $(FORMER),--former $(FORMER)) $(ROWS)
+
+.PHONY: bench-peers
+bench-peers: build ## each product with its own SDKs: Restate, DBOS, Temporal on PostgreSQL; ROWS="go python failover"
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@$(INSTALL_PEERS)
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/compare.py $(ROWS)
 
 bench-soak: build ## MINUTES=30 of full load on one node: do rate, p99 and memory stay the same?
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2

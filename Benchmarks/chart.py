@@ -7,8 +7,8 @@ import pathlib
 import re
 import sys
 
-WORK = "workflow with one activity"
-TITLE = "Workflows with one activity per second"
+WORK = "load generator"
+TITLE = "Workflows per second, with the load generator"
 # Each of these colors is readable on white and on dark backgrounds.
 GRAY, BLUE = "#777f89", "#2f81f7"
 # The words that identify a row, its label, and the color of its bar.

@@ -31,104 +31,24 @@
 //   -O        keeps to the rate -R however many runs are open, and drops a run whose start finds the server overloaded
 //   -l        prints "started ID TIME" and "ended ID TIME" for each start and end that the server acknowledges
 #define _GNU_SOURCE
-#include <arpa/inet.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <ftw.h>
-#include <netinet/tcp.h>
-#include <nghttp2/nghttp2.h>
-#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
-#include <stdarg.h>
 #include <stdatomic.h>
-#include <stdbool.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <time.h>
-#include <unistd.h>
+
+#include "grpc_client.h"
 
 // ---- Options
 
-static const char *address, *namespace = "default", *prefix = "grow", *dataDirectory, *signalName = "end";
+static const char *namespace = "default", *prefix = "grow", *dataDirectory, *signalName = "end";
 static long total, first, activityCount = 3, payloadBytes = 1024, signalCount = 1250, width = 2000;
-static long concurrency = 200, pollerCount = 32, queueCount = 1, connectionCount = 8, leadSeconds = 30, patience = 30;
+static long concurrency = 200, pollerCount = 32, queueCount = 1, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
 static int ownPID;
 static bool rejectsDuplicates, showsTenths, logsAnswers, isOpenLoop, isSticky = true;
 
-static void die(int code, const char *format, ...) {
-  va_list arguments;
-  va_start(arguments, format);
-  vfprintf(stderr, format, arguments);
-  fputc('\n', stderr);
-  exit(code);
-}
-
-static double now(void) {
-  struct timespec time;
-  clock_gettime(CLOCK_REALTIME, &time);
-  return time.tv_sec + time.tv_nsec / 1e9;
-}
-
-// ---- Protobuf, as much as is needed
-
-typedef struct { uint8_t *bytes; size_t count, capacity; } Buffer;
-typedef struct { uint32_t number; uint64_t value; const uint8_t *bytes; size_t count; } Field;
-
-static void put(Buffer *to, const void *bytes, size_t count) {
-  if (to->count + count > to->capacity) {
-    // Small buffers have one size, so the allocator reuses them at once. The generator shares its processors with the server.
-    to->capacity = to->count + count <= 512 ? 512 : (to->count + count) * 2;
-    if (!(to->bytes = realloc(to->bytes, to->capacity))) die(2, "out of memory");
-  }
-  if (count) memcpy(to->bytes + to->count, bytes, count);
-  to->count += count;
-}
-
-static void putVarint(Buffer *to, uint64_t value) {
-  do {
-    uint8_t byte = (value & 127) | (value > 127 ? 128 : 0);
-    put(to, &byte, 1);
-  } while (value >>= 7);
-}
-
-static void putNumber(Buffer *to, int field, uint64_t value) { putVarint(to, field << 3); putVarint(to, value); }
-
-static void putBytes(Buffer *to, int field, const void *bytes, size_t count) {
-  putVarint(to, field << 3 | 2);
-  putVarint(to, count);
-  put(to, bytes, count);
-}
-
-static void putText(Buffer *to, int field, const char *format, ...) {
-  char text[512];
-  va_list arguments;
-  va_start(arguments, format);
-  int count = vsnprintf(text, sizeof text, format, arguments);
-  va_end(arguments);
-  putBytes(to, field, text, count);
-}
-
-/// Empties `message`.
-static void putMessage(Buffer *to, int field, Buffer *message) {
-  putBytes(to, field, message->bytes, message->count);
-  free(message->bytes);
-  *message = (Buffer){0};
-}
-
-/// A message whose first field is a text: a type, a queue, a workflow id.
-#define putNamed(to, field, ...) do { Buffer named = {0}; putText(&named, 1, __VA_ARGS__); putMessage(to, field, &named); } while (0)
-
-static void putDuration(Buffer *to, int field, long milliseconds) {
-  Buffer duration = {0};
-  putNumber(&duration, 1, milliseconds / 1000);
-  putNumber(&duration, 2, milliseconds % 1000 * 1000000);
-  putMessage(to, field, &duration);
-}
+// ---- Payloads
 
 static char noise[4 << 20];
 
@@ -156,105 +76,18 @@ static void putPayloads(Buffer *to, int field, long run, long step) {
   putMessage(to, field, &payloads);
 }
 
-static bool takeVarint(Field *from, uint64_t *value) {
-  *value = 0;
-  for (int shift = 0; from->count && shift < 64; shift += 7) {
-    uint8_t byte = *from->bytes++;
-    from->count--;
-    *value |= (uint64_t)(byte & 127) << shift;
-    if (byte < 128) return true;
-  }
-  return false;
-}
-
-/// Removes the next field from the message `from`.
-static bool takeField(Field *from, Field *field) {
-  uint64_t key, count;
-  if (!takeVarint(from, &key)) return false;
-  *field = (Field){.number = key >> 3};
-  if ((key & 7) == 0) return takeVarint(from, &field->value);
-  count = (key & 7) == 1 ? 8 : 4;
-  if (((key & 7) == 2 && !takeVarint(from, &count)) || count > from->count) return false;
-  field->bytes = from->bytes;
-  field->count = count;
-  from->bytes += count;
-  from->count -= count;
-  return true;
-}
-
-static Field get(Field message, uint32_t number) {
-  for (Field field; takeField(&message, &field);) if (field.number == number) return field;
-  return (Field){0};
-}
-
 static const char *text(Field field) {
   static char copy[128];
   snprintf(copy, sizeof copy, "%.*s", (int)(field.count < 127 ? field.count : 127), field.count ? (char *)field.bytes : "");
   return copy;
 }
 
-// ---- gRPC
+// ---- Calls
 
-enum { OK = 0, DEADLINE_EXCEEDED = 4, NOT_FOUND = 5, RESOURCE_EXHAUSTED = 8, UNAVAILABLE = 14 };
+static bool isShed(Call *call) { return isOpenLoop && call->status == RESOURCE_EXHAUSTED && strstr(call->path, "/Start"); }
 
-typedef struct Call Call;
-struct Call {
-  char path[128], problem[200];
-  Buffer request, response;
-  size_t sentCount;
-  int status;
-  bool isOver;
-  void (*handler)(Call *, Field answer);  // none: somebody waits for `isOver`
-  long run;
-  void *context;
-  double firstFailure, retryTime;
-  Call *next;
-};
-
-typedef struct { int socket; nghttp2_session *session; Buffer output; size_t sentCount; } Connection;
-
-static Connection *connections;
-static Call *retries;
-static long retryCount;
-
-static ssize_t readRequest(nghttp2_session *session, int32_t stream, uint8_t *to, size_t room, uint32_t *flags,
-                           nghttp2_data_source *source, void *unused) {
-  Call *call = source->ptr;
-  size_t count = call->request.count - call->sentCount < room ? call->request.count - call->sentCount : room;
-  memcpy(to, call->request.bytes + call->sentCount, count);
-  if ((call->sentCount += count) == call->request.count) *flags |= NGHTTP2_DATA_FLAG_EOF;
-  return count;
-}
-
-static void submitOn(Connection *connection, Call *call) {
-#define HEADER(name, value) {(uint8_t *)name, (uint8_t *)(value), strlen(name), strlen(value), 0}
-  nghttp2_nv headers[] = {
-    HEADER(":method", "POST"), HEADER(":scheme", "http"), HEADER(":path", call->path), HEADER(":authority", address),
-    HEADER("content-type", "application/grpc"), HEADER("te", "trailers"), HEADER("grpc-timeout", "70S")};
-  nghttp2_data_provider body = {.source.ptr = call, .read_callback = readRequest};
-  call->sentCount = call->response.count = 0;
-  call->status = UNAVAILABLE;
-  call->isOver = false;
-  if (nghttp2_submit_request(connection->session, NULL, headers, sizeof headers / sizeof *headers, &body, call) < 0)
-    die(1, "cannot begin a call");
-}
-
-static void submit(Call *call) {
-  static unsigned turn;
-  submitOn(&connections[turn++ % connectionCount], call);
-}
-
-/// Empties `request`. A method without a slash is one of WorkflowService.
-static Call *makeCall(const char *method, Buffer *request) {
-  Call *call = calloc(1, sizeof *call);
-  uint8_t head[5] = {0, request->count >> 24, request->count >> 16, request->count >> 8, request->count};
-  snprintf(call->path, sizeof call->path, "%s%s", *method == '/' ? "" : "/temporal.api.workflowservice.v1.WorkflowService/", method);
-  put(&call->request, head, 5);
-  put(&call->request, request->bytes, request->count);
-  free(request->bytes);
-  *request = (Buffer){0};
-  return call;
-}
+/// A call that may succeed later is repeated for 5 s; after that it counts as refused.
+static double retryPause(Call *call) { return !isShed(call) && isTransient(call) && now() < call->firstFailure + 5 ? .5 : 0; }
 
 static void begin(const char *method, Buffer *request, void (*handler)(Call *, Field), long run, void *context) {
   Call *call = makeCall(method, request);
@@ -262,114 +95,6 @@ static void begin(const char *method, Buffer *request, void (*handler)(Call *, F
   call->run = run;
   call->context = context;
   submit(call);
-}
-
-static Field answerOf(Call *call) {
-  return call->response.count < 5 ? (Field){0} : (Field){.bytes = call->response.bytes + 5, .count = call->response.count - 5};
-}
-
-static void release(Call *call) { free(call->request.bytes); free(call->response.bytes); free(call); }
-
-static int onHeader(nghttp2_session *session, const nghttp2_frame *frame, const uint8_t *name, size_t nameCount,
-                    const uint8_t *value, size_t valueCount, uint8_t flags, void *unused) {
-  Call *call = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
-  if (call && !strcmp((char *)name, "grpc-status")) call->status = atoi((char *)value);
-  if (call && !strcmp((char *)name, "grpc-message")) snprintf(call->problem, sizeof call->problem, "%s", value);
-  return 0;
-}
-
-static int onData(nghttp2_session *session, uint8_t flags, int32_t stream, const uint8_t *bytes, size_t count, void *unused) {
-  Call *call = nghttp2_session_get_stream_user_data(session, stream);
-  if (call) put(&call->response, bytes, count);
-  return 0;
-}
-
-static bool isShed(Call *call) { return isOpenLoop && call->status == RESOURCE_EXHAUSTED && strstr(call->path, "/Start"); }
-
-/// A call that may succeed later is repeated for 5 s; after that it counts as refused.
-static int onClose(nghttp2_session *session, int32_t stream, uint32_t code, void *unused) {
-  Call *call = nghttp2_session_get_stream_user_data(session, stream);
-  if (!call) return 0;
-  call->isOver = true;
-  if (!call->handler) return 0;
-  if (!isShed(call) && (call->status == RESOURCE_EXHAUSTED || call->status == UNAVAILABLE || call->status == DEADLINE_EXCEEDED)) {
-    if (!call->firstFailure) call->firstFailure = now();
-    if (now() < call->firstFailure + 5) {
-      call->retryTime = now() + .5;
-      call->next = retries;
-      retries = call;
-      retryCount++;
-      return 0;
-    }
-  }
-  call->handler(call, answerOf(call));
-  release(call);
-  return 0;
-}
-
-static void dial(Connection *connection) {
-  struct sockaddr_in to = {.sin_family = AF_INET};
-  char host[64];
-  int port, one = 1;
-  if (sscanf(address, "%63[^:]:%d", host, &port) != 2 || inet_pton(AF_INET, host, &to.sin_addr) != 1
-      || ntohl(to.sin_addr.s_addr) >> 24 != 127)
-    die(2, "the address has to be 127.x.x.x:PORT");
-  to.sin_port = htons(port);
-  connection->socket = socket(AF_INET, SOCK_STREAM, 0);
-  if (connect(connection->socket, (void *)&to, sizeof to)) die(1, "%s: %s", address, strerror(errno));
-  setsockopt(connection->socket, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
-  fcntl(connection->socket, F_SETFL, O_NONBLOCK);
-  nghttp2_session_callbacks *callbacks;
-  nghttp2_session_callbacks_new(&callbacks);
-  nghttp2_session_callbacks_set_on_header_callback(callbacks, onHeader);
-  nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, onData);
-  nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, onClose);
-  nghttp2_session_client_new(&connection->session, callbacks, NULL);
-  nghttp2_session_callbacks_del(callbacks);
-  nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 4 << 20};
-  nghttp2_submit_settings(connection->session, 0, &window, 1);
-  nghttp2_session_set_local_window_size(connection->session, 0, 0, 16 << 20);
-}
-
-static void flush(Connection *connection) {
-  const uint8_t *bytes;
-  for (ssize_t count; (count = nghttp2_session_mem_send(connection->session, &bytes)) > 0;) put(&connection->output, bytes, count);
-  while (connection->sentCount < connection->output.count) {
-    ssize_t count = write(connection->socket, connection->output.bytes + connection->sentCount,
-                          connection->output.count - connection->sentCount);
-    if (count < 0 && errno == EAGAIN) return;
-    if (count < 0) die(1, "%s: %s", address, strerror(errno));
-    connection->sentCount += count;
-  }
-  connection->output.count = connection->sentCount = 0;
-}
-
-/// Writes, waits, reads.
-static void exchange(Connection *some, int count, int milliseconds) {
-  struct pollfd sockets[count];
-  uint8_t input[1 << 18];
-  for (int i = 0; i < count; i++) {
-    flush(&some[i]);
-    sockets[i] = (struct pollfd){some[i].socket, POLLIN | (some[i].output.count ? POLLOUT : 0), 0};
-  }
-  poll(sockets, count, milliseconds);
-  for (int i = 0; i < count; i++) {
-    if (!(sockets[i].revents & ~POLLOUT)) continue;
-    ssize_t got = read(some[i].socket, input, sizeof input);
-    if (got == 0 || (got < 0 && errno != EAGAIN)) die(1, "%s has closed the connection", address);
-    if (got > 0 && nghttp2_session_mem_recv(some[i].session, input, got) < 0) die(1, "error of HTTP/2");
-  }
-}
-
-static void turn(void) {
-  double time = now();
-  for (Call **place = &retries; *place;) {
-    Call *call = *place;
-    if (call->retryTime > time) { place = &call->next; continue; }
-    *place = call->next;
-    submit(call);
-  }
-  exchange(connections, connectionCount, 20);
 }
 
 /// One call, to its end. The caller releases it.

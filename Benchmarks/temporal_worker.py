@@ -1,15 +1,18 @@
-"""A client and a worker of Temporal's Python SDK in one process, with default settings. python_load.py has the arguments."""
+"""A client and a worker of Temporal's Python SDK in one process. python_load.py has the arguments."""
 
 from __future__ import annotations
 
 import asyncio
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 from python_load import measure, parse_arguments
 from temporal_workflow import Fibonacci
 from temporalio import activity
 from temporalio.client import Client
-from temporalio.worker import Worker
+from temporalio.service import GrpcCompression
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
 QUEUE = "steps"
 
@@ -21,9 +24,19 @@ async def add(first: int, second: int) -> int:
 
 async def main() -> None:
     arguments = parse_arguments()
-    client = await Client.connect(arguments.address)
-    async with Worker(client, task_queue=QUEUE, workflows=[Fibonacci], activities=[add]):
-        await measure(arguments, lambda name: client.execute_workflow(Fibonacci.run, arguments.steps, id=name, task_queue=QUEUE))
+    is_tuned = arguments.mode in ("tuned", "local")
+    compression = GrpcCompression.GZIP if arguments.mode == "default" else GrpcCompression.NONE
+    client = await Client.connect(arguments.address, grpc_compression=compression)
+    options: dict[str, Any] = {}
+    if is_tuned:
+        options = {"workflow_runner": UnsandboxedWorkflowRunner(), "workflow_task_executor": ThreadPoolExecutor(1)}
+
+    async def fibonacci(name: str) -> int:
+        inputs = [arguments.steps, arguments.mode == "local"]
+        return await client.execute_workflow(Fibonacci.run, args=inputs, id=name, task_queue=QUEUE, request_eager_start=is_tuned)
+
+    async with Worker(client, task_queue=QUEUE, workflows=[Fibonacci], activities=[add], **options):
+        await measure(arguments, fibonacci)
 
 
 if __name__ == "__main__":

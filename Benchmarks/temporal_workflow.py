@@ -8,9 +8,10 @@ from temporalio import workflow
 @workflow.defn
 class Fibonacci:
     @workflow.run
-    async def run(self, count: int) -> int:
+    async def run(self, count: int, is_local: bool) -> int:
+        execute = workflow.execute_local_activity if is_local else workflow.execute_activity
         previous, current = 1, 0
         for _ in range(count):
-            total = await workflow.execute_activity("add", args=[previous, current], start_to_close_timeout=timedelta(minutes=1))
+            total = await execute("add", args=[previous, current], start_to_close_timeout=timedelta(minutes=1))
             previous, current = current, total
         return current

@@ -1,11 +1,10 @@
 """`make bench-workflows`: Raftoral beside Temporal's development server, DBOS, and an earlier release. The systems take turns.
 RAFTORAL_BENCH_SECONDS for each measurement (default 5), RAFTORAL_BENCH_ROUNDS (default 3). Everything runs in a network
-namespace that has only loopback. Exits with 1 if a row fails."""
+namespace that has only loopback. A peer that is not installed is skipped. Exits with 1 if a row fails."""
 
 from __future__ import annotations
 
 import argparse
-import json
 import os
 import pathlib
 import re
@@ -19,8 +18,9 @@ from functools import cached_property, partial
 
 from growth_nodes import SMALL, Failed, Grown, Node, build_grow, run
 from measure import PROGRAMS, ROOT, add_rows, cpu_seconds, isolate, print_circumstances, table, wait_until
-from temporal_load import AT_ONCE, build_load, load, make_jwt
-from workflow_servers import Running, development_server, postgresql, raftoral
+from sdk_workers import measure_worker, python_worker
+from temporal_load import ALLOW_OPEN, AT_ONCE, build_load, load, make_jwt
+from workflow_servers import NotInstalled, Running, development_server, postgresql, raftoral
 
 SECONDS = int(os.environ.get("RAFTORAL_BENCH_SECONDS", "5"))
 ROUNDS = int(os.environ.get("RAFTORAL_BENCH_ROUNDS", "3"))
@@ -39,9 +39,13 @@ def alternate(systems: Systems, measure: Callable[[str, Running], Figures]) -> d
     """Each round starts each system afresh."""
     rounds: dict[str, list[Figures]] = {name: [] for name in systems}
     for _ in range(ROUNDS):
-        for name, start in systems.items():
-            with start() as running:
-                rounds[name].append(measure(name, running))
+        for name in list(rounds):
+            try:
+                with systems[name]() as running:
+                    rounds[name].append(measure(name, running))
+            except NotInstalled as reason:
+                print(f"skipped: {name}: {reason}", flush=True)
+                del rounds[name]
     return rounds
 
 
@@ -52,6 +56,7 @@ def number(value: float) -> str:
 def report(rounds: dict[str, list[Figures]], columns: dict[str, str], *peers: str) -> None:
     """Prints medians. The first column also gets its range, and its ratios to the peers and to the former program."""
     first = next(iter(columns))
+    peers = tuple(peer for peer in peers if peer in rounds)
     medians = {name: {key: statistics.median(each[key] for each in found) for key in found[0]} for name, found in rounds.items()}
     has_former = any(name.startswith(FORMER) for name in rounds)
     rows = []
@@ -64,11 +69,6 @@ def report(rounds: dict[str, list[Figures]], columns: dict[str, str], *peers: st
         rows.append([name, cells[0], spread, *cells[1:], *ratios])
     ratio_titles = [f"÷ {peer}" for peer in [*peers, *([FORMER] if has_former else [])]]
     table(["system", columns[first], "range", *list(columns.values())[1:], *ratio_titles], rows)
-
-
-def python_figures(program: str, running: Running, step_count: int, at_once: int) -> Figures:
-    text = run(sys.executable, ROOT / "Benchmarks" / program, running.address, step_count, at_once, SECONDS, *running.pids)
-    return dict(json.loads(text.splitlines()[-1]))
 
 
 def wait_for_batch(node: Node) -> None:
@@ -105,9 +105,10 @@ class Workflows:
 
     def rates(self) -> None:
         def measure(name: str, running: Running) -> Figures:
+            if name != DEVELOPMENT:
+                return load(self.load, running.address, running.pids, SECONDS, 1)
             # A workflow of the development server takes seconds, so a steady rate takes longer to show.
-            seconds, warm_up_seconds = (2 * SECONDS, 3) if name == DEVELOPMENT else (SECONDS, 1)
-            return load(self.load, running.address, running.pids, seconds, warm_up_seconds)
+            return load(self.load, running.address, running.pids, max(10, 2 * SECONDS), 3, options=ALLOW_OPEN)
 
         print(f"Workflows with one activity, {AT_ONCE} at once; client and worker in C.\n{CAVEAT}")
         systems: Systems = {DEVELOPMENT: partial(development_server, self.folder), **self.clusters(1, 3)}
@@ -160,7 +161,7 @@ class Workflows:
 
     def python(self) -> None:
         def measure(name: str, running: Running) -> Figures:
-            return python_figures("dbos_steps.py" if name == DBOS else "temporal_worker.py", running, 1, AT_ONCE)
+            return measure_worker(python_worker("dbos" if name == DBOS else "default"), running, 1, AT_ONCE, SECONDS)
 
         print(f"Workflows with one activity or step, {AT_ONCE} at once; client and worker in one Python process.\n{CAVEAT}")
         systems: Systems = {
@@ -168,12 +169,13 @@ class Workflows:
             DBOS: partial(postgresql, self.folder),
             f"{OURS}, 1 node": partial(raftoral, self.folder, self.programs[OURS], 1),
         }
-        report(alternate(systems, measure), {"rate": "workflows/s", **TIMES, "python": "Python CPU ms each"}, DEVELOPMENT, DBOS)
+        report(alternate(systems, measure), {"rate": "workflows/s", **TIMES, "worker": "Python CPU ms each"}, DEVELOPMENT, DBOS)
 
     def steps(self) -> None:
         def measure(_: str, running: Running) -> Figures:
             if running.node is None:
-                return {"rate": STEP_COUNT * python_figures("dbos_steps.py", running, STEP_COUNT, STEPS_AT_ONCE)["rate"]}
+                figures = measure_worker(python_worker("dbos"), running, STEP_COUNT, STEPS_AT_ONCE, SECONDS)
+                return {"rate": STEP_COUNT * figures["rate"]}
             options = ("-a", STEP_COUNT, "-c", STEPS_AT_ONCE)
             warm_up = Grown(self.grow, running.node, "steps", 10 * STEPS_AT_ONCE, *options, "-x", "warm-up")
             grown = Grown(self.grow, running.node, "steps", round(SECONDS * warm_up["per_second"]), *options)
@@ -226,6 +228,23 @@ ROWS = {
 }  # fmt: skip
 
 
+def run_rows(rows: list[str], measure: Callable[[str, pathlib.Path], None]) -> bool:
+    """Gives each row an empty folder. Returns whether a row has failed."""
+    has_failed = False
+    (ROOT / ".build").mkdir(exist_ok=True)
+    for row in rows:
+        print(f"\n{time.strftime('%H:%M:%S')} {row}", flush=True)
+        # Not in /tmp, which may be in memory.
+        with tempfile.TemporaryDirectory(prefix="workflows-", dir=ROOT / ".build") as folder:
+            try:
+                measure(row, pathlib.Path(folder))
+            except (Failed, AssertionError) as error:
+                print(f"the row {row} has failed: {error}", flush=True)
+                has_failed = True
+    print_circumstances("\nEnd")
+    return has_failed
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     add_rows(parser, ROWS)
@@ -237,20 +256,7 @@ def main() -> int:
     print_circumstances(f"Workflows, medians of {ROUNDS} rounds of {SECONDS} s")
     if not arguments.former:
         print("No comparison with an earlier release. For one, run `make build` in its checkout, and pass FORMER=PROGRAM.")
-    has_failed = False
-    (ROOT / ".build").mkdir(exist_ok=True)
-    # Not in /tmp, which may be in memory.
-    with tempfile.TemporaryDirectory(prefix="workflows-", dir=ROOT / ".build") as folder:
-        workflows = Workflows(pathlib.Path(folder), arguments.former)
-        for row in arguments.rows:
-            print(f"\n{time.strftime('%H:%M:%S')} {row}", flush=True)
-            try:
-                ROWS[row](workflows)
-            except (Failed, AssertionError) as error:
-                print(f"the row {row} has failed: {error}", flush=True)
-                has_failed = True
-    print_circumstances("\nEnd")
-    return has_failed
+    return run_rows(arguments.rows, lambda row, folder: ROWS[row](Workflows(folder, arguments.former)))
 
 
 if __name__ == "__main__":

@@ -14,3 +14,9 @@ shellcheck "${shell[@]}"
 "$tools/ruff" check --quiet .
 "$tools/mypy" --no-error-summary "${typed[@]}"
 scripts/check-page.sh
+
+# The programs of the benchmarks, which no test builds with their SDKs.
+NODE_PATH=/usr/share/nodejs /usr/bin/eslint --no-eslintrc --config scripts/page/eslint.json --env node --format unix Benchmarks/peers
+/usr/bin/tsc --project Benchmarks/peers
+"$(command -v cc || command -v clang)" -fsyntax-only -Wall -Werror Benchmarks/*.c
+if command -v gofmt >/dev/null; then gofmt -d Benchmarks/peers | diff /dev/null -; fi

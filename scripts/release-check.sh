@@ -100,7 +100,7 @@ benchmarks() {
     export RAFTORAL_BENCH_SECONDS=1 RAFTORAL_BENCH_ROUNDS=1 RAFTORAL_BENCH_FAILOVERS=1
     export RAFTORAL_BENCH_ENDED=10000 RAFTORAL_BENCH_RUNNING=100 RAFTORAL_BENCH_BEHIND_MIB=64
     make deps-bench && make bench-raft && make bench-wire && make bench-cluster && make bench-durability && make bench-workflows &&
-        make bench-growth SCALE=0.01 && make bench-archive SCALE=0.01
+        make bench-peers && make bench-growth SCALE=0.01 && make bench-archive SCALE=0.01
 }
 tenants() { make bench-tenants; }
 exports() { make bench-import; }

@@ -30,7 +30,7 @@ extension ClusterStatusResponse {
             "\(count) of \(members.count) \(members.count == 1 ? "node" : "nodes") \(count == 1 ? "answers" : "answer")"
         var report = ClusterReport(health: .down, clusterID: clusterID, answeringNodeID: nodeID)
         if spareCount < 0 {
-            report.verdict = "\(answer): that is no majority, and no workflow advances."
+            report.verdict = "\(answer). The cluster has no majority, so workflows cannot make progress."
             report.notes = [
                 "Bring back \(-spareCount) of these: \(names(silent.filter { voters.contains($0.nodeID) })).",
                 "If they are lost for good, 'raftoral cluster recover' makes a new cluster from the data of a survivor.",
@@ -44,19 +44,19 @@ extension ClusterStatusResponse {
             let fact = "Node \(new.nodeID) has taken the address of node \(lost.nodeID)"
             return lost.successorNodeID != .none && (lost.isNonVoter || !new.isNonVoter)
                 ? "\(fact), and replaces it once it has caught up."
-                : "\(fact). If that one is lost, run 'raftoral cluster replace \(lost.nodeID) \(new.nodeID)'."
+                : "\(fact). If node \(lost.nodeID) is lost, run 'raftoral cluster replace \(lost.nodeID) \(new.nodeID)'."
         }
         guard hasLeader else {
-            report.verdict = "\(answer), but there is no leader, and no workflow advances."
+            report.verdict = "\(answer), but there is no leader, so workflows cannot make progress."
             report.notes.append("An election takes a moment. If this lasts, check that the nodes reach each other.")
             return report
         }
         report.health = silent.isEmpty ? .well : .warning
         let tolerance =
             switch spareCount {
-            case 0: members.count == 1 ? "" : " The next loss stops the cluster."
-            case 1: " One may fail."
-            default: " \(spareCount) may fail."
+            case 0: members.count == 1 ? "" : " The cluster stops if it loses another node."
+            case 1: " The cluster tolerates the loss of one node."
+            default: " The cluster tolerates the loss of \(spareCount) nodes."
             }
         report.verdict = "\(answer).\(tolerance)"
         return report

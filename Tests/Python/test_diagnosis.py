@@ -179,15 +179,17 @@ def test_status_names_the_nodes_to_bring_back(processes):
         found = processes.run("status", "--address", first.address)
         return found[0] == code and found[1]
 
-    assert wait_for("all is well", lambda: status(0)).startswith("✓ 3 of 3 nodes answer. One may fail.\n✓ 1 workflow is running")
+    assert wait_for("all is well", lambda: status(0)).startswith(
+        "✓ 3 of 3 nodes answer. The cluster tolerates the loss of one node.\n✓ 1 workflow is running"
+    )
     second.end()
     out = wait_for("a warning", lambda: status(1))
-    assert "2 of 3 nodes answer. The next loss stops the cluster." in out and f"at {second.address}" in out
+    assert "2 of 3 nodes answer. The cluster stops if it loses another node." in out and f"at {second.address}" in out
     assert "2 of 3 nodes answer." in processes.run("cluster", "status", "--address", first.address)[1].splitlines()[0]
     # A frozen node neither answers nor refuses.
     leader.send(signal.SIGSTOP)
     out = wait_for("no majority", lambda: status(4))
-    assert "that is no majority" in out and "Bring back 1 of these: " in out and "1 workflow is running" in out
+    assert "The cluster has no majority" in out and "Bring back 1 of these: " in out and "1 workflow is running" in out
     assert f"at {leader.address}" in out and f"at {second.address}" in out and f"at {first.address}" not in out
 
 

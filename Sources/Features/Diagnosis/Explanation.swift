@@ -2,7 +2,7 @@ import RaftoralEngine
 import RaftoralMessages
 import RaftoralWorkflows
 
-/// Why runs wait, in words, and as a filter. The page, the commands and the log all show these.
+/// Why runs wait, in words, and as a filter. The web UI, the commands and the log all show these.
 struct Explanation {
     let group: WaitGroup
     let reason: WaitReason
@@ -92,7 +92,7 @@ struct Explanation {
         switch reason {
         case .noWorker where unpolledVersion?.isUnversioned == true:
             return
-                "Only versioned workers poll the task queue \(queue) for \(tasks), and no version of theirs gets these."
+                "Only versioned workers poll the task queue \(queue) for \(tasks), but these tasks are not routed to any of their versions."
         case .noWorker where unpolledVersion != nil:
             return
                 "No worker of version \"\(Self.short(unpolledVersion?.label ?? ""))\" polls the task queue \(queue) for \(tasks)."
@@ -122,7 +122,7 @@ struct Explanation {
         case .operationFails: return "Operation \(name) at \(endpoint) keeps failing\(failure(group.cause))"
         case .noHandler: return "No handler takes the operations of \(endpoint), or its handlers do not keep up."
         case .messageLimit:
-            return "Only a message can wake \(type), and it has got all \(group.cause) that a run may get."
+            return "\(type) waits for a signal or an update, but has reached the limit of \(group.cause) for one run."
         case .held: return ofHold.summary
         case .operation: return "operation \(name)"
         case .queued where group.kind == .queuedOperation: return "a handler of \(endpoint)"
@@ -153,20 +153,21 @@ struct Explanation {
                 : "If the name is a mistake, correct it and start these \(isStandalone ? "activities" : "workflows") again. "
                     + start
         case .workflowTaskFails: return remedyForCode
-        case .activityFails where isSwift: return "Mend what the step depends on. It is tried again by itself."
+        case .activityFails where isSwift: return "Fix what the step depends on. It is retried automatically."
         case .activityFails:
             return group.cause == Wait.unknownType
                 ? "Register the activity with the workers of \(queue), or correct its name \(isStandalone ? "where it is started" : "in the workflow")."
-                : "Mend the activity or what it depends on. It is tried again by itself; you can also pause it."
+                : "Fix the activity or what it depends on. It is retried automatically, unless you pause it."
         case .backlog:
             return isBusy
                 ? "If its workers are busy, add workers or slots. If they are gone, start them again."
                 : "Add workers, or let each execute more tasks at once."
-        case .operationFails: return "Mend the handler or what it depends on. It is tried again by itself."
+        case .operationFails: return "Fix the handler or what it depends on. The operation is retried automatically."
         case .noHandler:
             return "Start or add workers for its target, which 'raftoral endpoint list' shows, or correct the target."
         case .messageLimit:
-            return "Cancel, reset or terminate these workflows. Have their code continue as new before the limit."
+            return
+                "Cancel, reset or terminate these workflows. Change their code to continue as new before it reaches the limit."
         case .held: return ofHold.remedy
         case .limit where isBehindDeadlock:
             return
@@ -181,15 +182,15 @@ struct Explanation {
         switch group.cause {
         case Wait.nonDeterminism:
             isSwift
-                ? "Deploy the former code again, and guard the change with a patch or a new version."
-                : "Deploy the former code again and guard the change with a patch, or reset these workflows."
+                ? "Deploy the previous code, and guard the change with a patch or a new version."
+                : "Deploy the previous code, and guard the change with a patch. To keep the new code, use 'raftoral workflow reset' or 'raftoral batch start reset'."
         case Wait.unknownType:
             isSwift
                 ? "Register the workflow on all nodes."
                 : "Register the type with the workers of \(queue). If the name is a mistake, terminate these workflows."
-        case Wait.timeout: "Look for workflow code that blocks, and at the log of the workers."
+        case Wait.timeout: "Look for workflow code that blocks, and check the workers' logs."
         case Wait.codec: "Give all nodes the codec and its keys, and restart them."
-        default: "Mend the code and deploy it. The workflows then continue by themselves."
+        default: "Fix the code and deploy it. The workflows then continue automatically."
         }
     }
 }

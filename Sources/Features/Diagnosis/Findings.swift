@@ -12,10 +12,10 @@ struct Finding: Sendable {
         (.import, "import is unfinished", "imports are unfinished"),
         (.deadlock, "workflow is in a deadlock", "workflows are in a deadlock"),
         (.quota, "namespace has reached a quota", "namespaces have reached a quota"),
-        (.scheduleStopped, "schedule starts nothing", "schedules start nothing"),
+        (.scheduleStopped, "schedule is not starting workflows", "schedules are not starting workflows"),
         (.callbackLost, "callback was given up", "callbacks were given up"),
         (.terminated, "workflow was terminated at a limit", "workflows were terminated at a limit"),
-        (.runsFail, "run has failed lately", "runs have failed lately"),
+        (.runsFail, "run has failed recently", "runs have failed recently"),
         (.nearLimit, "workflow is near a limit", "workflows are near a limit"),
     ]
 
@@ -75,7 +75,7 @@ extension WaitSurvey {
         let attempts = run.callbacks.all[first.place].attempts
         problem.failureMessage = ((try? Temporal.Failure(decoding: attempts.lastFailure))?.message ?? "").shortened(
             to: 200)
-        problem.summary += ": \"\(problem.failureMessage.prefix { !$0.isNewline })\""
+        problem.summary += Explanation.detail("", problem.failureMessage)
         (problem.attempt, problem.sinceMilliseconds) = (attempts.endedCount, attempts.endedMilliseconds)
         return problem
     }
@@ -112,13 +112,13 @@ extension Finding {
             switch trouble.cause {
             case .runFailed, .cannotStart:
                 "Fix the cause, and unpause the schedule. To leave it paused, pause it with a reason."
-            case .restored: "Unpause the schedule when this cluster is to start its workflows."
+            case .restored: "Unpause the schedule when you want this cluster to start its workflows."
             case .blocked: "End the workflow that blocks it, or give the schedule a timeout or another overlap policy."
             }
         problem = WorkflowProblem(
             reason: .scheduleStopped, namespace: namespace, count: 1,
             summary:
-                "Schedule \"\(trouble.scheduleID.shortened(to: 100))\" starts nothing: \(trouble.detail.shortened(to: 300))",
+                "Schedule \"\(trouble.scheduleID.shortened(to: 100))\" is not starting workflows: \(trouble.detail.shortened(to: 300))",
             remedy: remedy, sinceMilliseconds: trouble.sinceMilliseconds,
             query: "TemporalScheduledById = \(Explanation.quoted(trouble.scheduleID))", cause: trouble.cause.rawValue,
             scheduleID: trouble.scheduleID, workflowID: trouble.workflowID)
@@ -141,7 +141,8 @@ extension Finding {
             reason: .runsFail, namespace: type.namespace, count: failed.lately,
             summary:
                 "\(failed.lately) of the last \(ended.lately) runs of \(type.type.shortened(to: 100)) have failed or timed out.\(before)",
-            remedy: "Check their failures and the last deployment. After a fix, a batch reset runs them again.",
+            remedy:
+                "Check their failures and the last deployment. After a fix, 'raftoral batch start reset' retries them from the failed step.",
             query: "WorkflowType = \(Explanation.quoted(type.type)) AND ExecutionStatus IN ('Failed', 'TimedOut')"
                 + " AND CloseTime >= '\(CivilDate.text(seconds: max(0, first) / 1_000))'",
             workflowTypes: [type.type])
@@ -162,15 +163,15 @@ extension Finding {
         case .nearLimit:
             problem.reason = .nearLimit
             problem.summary =
-                "Runs of \(type) have \(RunLimit.nearPercentMin) % or more of the \(group.cause) that a run may have."
+                "Runs of \(type) have reached \(RunLimit.nearPercentMin) % of their limit of \(group.cause)."
             let isRefused = [RunLimit.signals, .updates].contains { $0.rawValue == group.cause }
             problem.remedy =
-                "Have their code continue as new. At the limit, \(isRefused ? "further ones are refused" : "a run cannot continue")."
+                "Change their code to continue as new. At the limit, \(isRefused ? "further ones are refused" : "a run cannot continue")."
         case .terminated:
             problem.reason = .terminated
             problem.summary = "The cluster has terminated runs of \(type): \"\(group.cause)\""
             problem.remedy =
-                "Have their code continue as new earlier, or pass smaller payloads. Then reset them, or delete them."
+                "Change their code to continue as new earlier, or to pass smaller payloads. Then reset them, or delete them."
         }
     }
 }

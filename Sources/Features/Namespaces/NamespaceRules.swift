@@ -30,7 +30,7 @@ struct NamespaceRules {
         case .unspecified, .deprecated: break
         case .registered where !present.isDeprecated: break
         case .registered: return "namespace '\(present.name)' is deprecated, which is final: register another one"
-        default: return "an update can only deprecate a namespace: delete it with 'temporal operator namespace delete'"
+        default: return "an update can only deprecate a namespace: delete it with 'raftoral namespace delete'"
         }
         let (config, replication) = (request.config ?? .init(), request.replicationConfig ?? .init())
         guard config.badBinaries.isEmpty else {

@@ -38,8 +38,9 @@ extension WaitSurvey {
         let message = ((try? Temporal.Failure(decoding: attempts.lastFailure))?.message ?? "").shortened(to: 200)
         var problem = WorkflowProblem(
             reason: .callbackFails, namespace: namespace, count: UInt64(clamping: callbacks.count),
-            summary: "Callbacks to \(callbacks.origin) keep failing: \"\(message.prefix { !$0.isNewline })\"",
-            remedy: "Mend the receiver; they are sent again by themselves. Deleting a workflow ends its callbacks.",
+            summary: "Callbacks to \(callbacks.origin) keep failing" + Explanation.detail("", message),
+            remedy:
+                "Fix the receiver. The callbacks are retried automatically. Deleting a workflow ends its callbacks.",
             sinceMilliseconds: first.sinceMilliseconds, query: try query(of: rows.map(\.run)),
             workflowTypes: [run.request.workflowType.name], cause: callbacks.origin, failureMessage: message,
             attempt: attempts.endedCount + 1, workflowID: run.request.workflowID, runID: run.state.runID)

@@ -59,7 +59,7 @@ extension VisibilityCalls {
         else {
             return call.fail(
                 .notFound,
-                "worker '\(request.workerInstanceKey)' has sent no heartbeat lately: see 'temporal worker list'")
+                "worker '\(request.workerInstanceKey)' has sent no heartbeat lately: see 'raftoral worker list'")
         }
         call.respond(Temporal.DescribeWorkerResponse(workerInfo: worker.info))
     }

@@ -247,7 +247,7 @@ public struct GetOverviewResponse: WireMessage {
     public var usage: NamespaceUsage?
     /// With `with_summary` or `all_namespaces`.
     public var summary: OverallSummary?
-    /// The group with the newest failure first.
+    /// The largest groups; that with the newest failure first.
     public var failures: [FailureGroup]
     /// Of groups.
     public var omittedFailureCount: UInt32
@@ -1535,7 +1535,7 @@ extension TypeReport: ProtobufMessage {
 /// A caller without a role for the whole cluster gets only the first two fields.
 public struct ClusterReport: WireMessage {
     public var health: Health
-    /// "2 of 3 nodes answer. The next loss stops the cluster.".
+    /// "2 of 3 nodes answer. The cluster stops if it loses another node.".
     public var verdict: String
     /// What to do, a sentence each: "Bring back node 2 at 10.0.0.2:7233.".
     public var notes: [String]

@@ -75,7 +75,7 @@ extension WorkflowService {
             guard let function = run.function else {
                 return call.fail(
                     .failedPrecondition,
-                    "a worker executes workflow '\(run.request.workflowID)': ask it with 'temporal workflow query'")
+                    "a worker executes workflow '\(run.request.workflowID)': ask it with 'raftoral workflow query'")
             }
             let value = function.published(request.name)
             // A run that continues another one may have had no time to publish yet.

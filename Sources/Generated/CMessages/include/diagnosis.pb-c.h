@@ -281,7 +281,7 @@ struct  Raftoral__GetOverviewResponse
    */
   Raftoral__OverallSummary *summary;
   /*
-   * the group with the newest failure first
+   * the largest groups; that with the newest failure first
    */
   size_t n_failures;
   Raftoral__FailureGroup **failures;
@@ -864,7 +864,7 @@ struct  Raftoral__ClusterReport
   ProtobufCMessage base;
   Raftoral__Health health;
   /*
-   * "2 of 3 nodes answer. The next loss stops the cluster."
+   * "2 of 3 nodes answer. The cluster stops if it loses another node."
    */
   char *verdict;
   /*

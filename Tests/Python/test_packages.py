@@ -96,6 +96,8 @@ from temporalio.testing import WorkflowEnvironment
 async def main():
     async with await WorkflowEnvironment.start_local(dev_server_existing_path=raftoral.program()) as environment:
         print("found", raftoral.program(), (await environment.client.count_workflows()).count)
+    async with await WorkflowEnvironment.start_time_skipping(test_server_existing_path=raftoral.program()) as environment:
+        await asyncio.wait_for(environment.sleep(86_400), 60)
 asyncio.run(main())
 """
     printed = output(sys.executable, "-c", test, cwd=tmp_path, env=os.environ | {"PYTHONPATH": str(site)})

@@ -13,19 +13,21 @@ const BATCH_CHARACTER_COUNT_MAX = 90000;
 const CACHE_CHARACTER_COUNT_MAX = 32000000;
 /** A refused batch is halved to find the payload at fault, at most this often for one answer of the node. */
 const SPLIT_COUNT_MAX = 12;
+/** Search attributes never pass a codec, and lists do not show the memos of their rows. */
+const SKIPPED = new Set(["indexedFields", "executions", "schedules"]);
 const PLAIN = ["json/plain", "json/protobuf", "binary/null"].map((name) => btoa(name));
 
 /** The server is reachable and knows the caller, but cannot handle these payloads. */
 class Rejection extends Error {}
 
 /**
- * The payloads in a message. Search attributes never pass a codec.
+ * The payloads in a message.
  * @param {any} value @param {Payload[]} found
  */
 function payloadsIn(value, found = []) {
   if (!value || typeof value !== "object") return found;
   if (typeof value.data === "string" || typeof value.metadata?.encoding === "string") found.push(value);
-  else for (const name in value) if (name !== "indexedFields") payloadsIn(value[name], found);
+  else for (const name in value) if (!SKIPPED.has(name)) payloadsIn(value[name], found);
   return found;
 }
 

@@ -21,7 +21,7 @@ struct ServerCommand: ParsableCommand {
         commandName: "server", abstract: "'server start-dev' is another name for 'dev'.", subcommands: [StartDev.self])
 
     struct StartDev: ParsableCommand {
-        static let configuration = CommandConfiguration(abstract: "The same as 'raftoral dev'.")
+        static let configuration = CommandConfiguration(commandName: "start-dev", abstract: "The same as 'raftoral dev'.")
 
         @OptionGroup var options: DevOptions
 
@@ -117,7 +117,7 @@ struct DevOptions: ParsableArguments {
         if address != nil, ip != nil || port != nil { throw ValidationError("Give --address, or --ip and --port.") }
         if dataDir != nil, dbFilename != nil { throw ValidationError("Give --data-dir or --db-filename.") }
         if adminAddress != nil, metricsPort != nil { throw ValidationError("Give --admin-address or --metrics-port.") }
-        guard let format = LogFormat(rawValue: logFormat == "pretty" ? "text" : logFormat) else {
+        guard let format = LogFormat(argument: logFormat.lowercased() == "pretty" ? "text" : logFormat) else {
             throw ValidationError("--log-format is text, pretty or json, not '\(logFormat)'.")
         }
         let address = try listenAddress()
@@ -158,8 +158,7 @@ struct DevOptions: ParsableArguments {
     }
 
     static func level(named name: String) throws -> Logger.Level {
-        let synonyms: [String: Logger.Level] = ["warn": .warning, "fatal": .critical, "never": .critical]
-        guard let level = synonyms[name] ?? Logger.Level(rawValue: name) else {
+        guard let level = try? Logger.Level.argument(name) else {
             throw ValidationError(
                 "--log-level is trace, debug, info, notice, warn, error, critical or never, not '\(name)'.")
         }

@@ -12,6 +12,7 @@ final class TimeSkipper: GroupService {
         let call: any ServiceCall
         let endMilliseconds: Int64
         let unlocks: Bool
+        let appliedIndex: LogIndex
     }
 
     /// Calls that wait for the clock of the test server.
@@ -74,7 +75,8 @@ final class TimeSkipper: GroupService {
         guard sleeps.count < Self.sleepCountMax else {
             return call.fail(.resourceExhausted, "\(sleeps.count) calls wait for the clock: let some of them end first")
         }
-        sleeps.append(Sleep(call: call, endMilliseconds: end, unlocks: unlocks))
+        sleeps.append(
+            Sleep(call: call, endMilliseconds: end, unlocks: unlocks, appliedIndex: workflows.group.appliedIndex))
         node.requestTurn()
     }
 
@@ -88,13 +90,15 @@ final class TimeSkipper: GroupService {
 
     func didTurn() {
         endSleeps()
-        // A sleep that finds the clock unlocked comes from an activity, and releases that activity's hold instead.
+        // A sleep that finds the clock unlocked may come from an activity, and releases that activity's hold instead.
         let sleepingCount = sleeps.count(where: { $0.unlocks }) - max(0, lockCount)
         guard sleepingCount >= 0 else {
             warnAt = nil
             return
         }
-        guard let hold = work.hold(sleepingCount: sleepingCount) else { return jump() }
+        guard let hold = work.hold(sleepingCount: sleepingCount, since: sleeps.last?.appliedIndex ?? 0) else {
+            return jump()
+        }
         if workflows.isRunAwaited { pause() }
         warnLater(of: hold)
     }

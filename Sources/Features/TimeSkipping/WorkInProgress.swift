@@ -28,13 +28,16 @@ final class WorkInProgress: EffectJob {
 
     /// Describes one thing that holds the clock, or returns nil.
     /// - Parameter sleepingCount: so many running activities do not hold the clock, because they wait for it themselves.
-    func hold(sleepingCount: Int) -> String? {
+    /// - Parameter sleepIndex: the applied index when the last sleep began. An activity that started later cannot be its caller.
+    func hold(sleepingCount: Int, since sleepIndex: LogIndex) -> String? {
         var runningCount = 0
         for run in busyRuns.values {
             if let task = run.awaitedTask { return "\(task) of \(run.request.workflowID)" }
             for activity in run.runningActivities {
                 runningCount += 1
-                if runningCount > sleepingCount { return "the running \(activity.label) of \(run.request.workflowID)" }
+                if runningCount > sleepingCount || activity.startedIndex > sleepIndex {
+                    return "the running \(activity.label) of \(run.request.workflowID)"
+                }
             }
         }
         if workflows.hasPendingQueries { return "a query that waits for a worker" }

@@ -123,7 +123,7 @@ start() {
     "$raftoral" cluster status --address "$(address "$first")"
     say ""
     say "Next: 'make failover' kills the leader in the middle of a workflow; 'make cluster-stop' ends the cluster."
-    say "The web page: http://$(address "$first")/"
+    say "Web UI: http://$(address "$first")/"
 }
 
 failover() {

@@ -15,16 +15,6 @@ enum WorkflowInput {
         }
     }
 
-    static func validate(_ text: String?, orFile path: String?) throws {
-        if text != nil, path != nil { throw ValidationError("Give --input or --input-file, not both.") }
-        _ = try text.map { try argument($0) }
-    }
-
-    /// Returns the input as encoded `Payloads`.
-    static func payloads(_ argument: String?, orFile path: String?) throws(ClientFailure) -> [UInt8] {
-        Payload(data: Array(try read(argument, orFile: path).text.utf8)).list
-    }
-
     /// `null` without either.
     static func read(_ argument: String?, orFile path: String?) throws(ClientFailure) -> JSONText {
         let name = path == "-" ? "standard input" : path ?? "--input"

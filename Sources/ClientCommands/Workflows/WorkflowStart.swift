@@ -98,6 +98,7 @@ extension WorkflowCommands {
                     "A Swift workflow takes one argument. For a workflow of a Temporal SDK, give --task-queue.")
             }
             if arguments.isGiven { request.input = try arguments.payloads() }
+            if queue == Execution.functionQueue, request.input.isEmpty { request.input = Payload.null.list }
             settings.apply(to: &request)
             return request
         }

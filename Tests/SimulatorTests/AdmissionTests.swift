@@ -66,7 +66,7 @@ final class AdmissionTests: XCTestCase {
         }
         let refusal = failure(Path.getWorkflowExecutionHistory, wait)
         XCTAssertEqual(refusal?.code, .resourceExhausted)
-        XCTAssertEqual(refusal?.message.contains("at most 3 (node.pendingResultCountMax)"), true)
+        XCTAssertEqual(refusal?.message.contains("at most 3. Try again"), true)
         let end = Temporal.TerminateWorkflowExecutionRequest(workflowExecution: execution)
         XCTAssertNil(failure(Path.terminateWorkflowExecution, end.encoded()))
         machine.pass { answerCount == 3 }

@@ -32,7 +32,7 @@ final class NexusQueues: FeatureQueues {
     /// The keys are task tokens, which cannot be guessed: an answer changes a run in the caller's namespace.
     private(set) var handedOut: [[UInt8]: HandedOut] = [:]
     private lazy var polls = Polls(
-        on: node, refusal: "polls for Nexus tasks are waiting here (node.pollCountMax): try again later"
+        on: node, refusal: "polls for Nexus tasks are waiting here: try again later"
     ) { [unowned self] in queue($0).workers }
     /// The polls whose attempts are being loaded.
     private var reserved: [ObjectIdentifier: Poller] = [:]

@@ -149,7 +149,10 @@ struct RepairPlanner {
     }
 
     private mutating func read(_ run: Execution) throws -> Execution {
-        guard !run.isSwiftWorkflow else { throw RepairObstacle("A Swift workflow cannot be reset. Start it again.") }
+        guard !run.isSwiftWorkflow else {
+            throw RepairObstacle(
+                "A Swift workflow cannot be reset. Start it again with 'raftoral workflow start --like ID'.")
+        }
         guard let whole = try reader.run(run.id.index) else { throw RepairObstacle("The run has been deleted.") }
         byteCount += whole.history.byteCount
         return whole

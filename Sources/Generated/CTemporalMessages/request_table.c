@@ -2562,8 +2562,8 @@ static const raftoral_field_rule workflowservice_StartNexusOperationExecutionReq
     [14] = {.name = "search_attributes", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &common_SearchAttributes},
     [15] = {.name = "nexus_header", .form = RAFTORAL_FORM_MESSAGE, .limit = UINT32_MAX, .type = &workflowservice_StartNexusOperationExecutionRequest_NexusHeaderEntry, .is_repeated = true},
     [16] = {.name = "user_metadata", .form = RAFTORAL_FORM_MESSAGE, .limit = 2097152, .type = &sdk_UserMetadata},
-    [17] = {.name = "on_conflict_options", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "callbacks of Nexus operations without a workflow"},
-    [18] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "callbacks of Nexus operations without a workflow"},
+    [17] = {.name = "on_conflict_options", .form = RAFTORAL_FORM_BYTES, .limit = 0, .missing_feature = "callbacks of standalone Nexus operations"},
+    [18] = {.name = "completion_callbacks", .form = RAFTORAL_FORM_REFUSED, .limit = 0, .is_repeated = true, .missing_feature = "callbacks of standalone Nexus operations"},
     [19] = {.name = "links", .form = RAFTORAL_FORM_MESSAGE, .limit = 4000, .type = &common_Link, .is_repeated = true, .count_max = 10},
 };
 static const raftoral_message_type workflowservice_StartNexusOperationExecutionRequest = {"temporal.api.workflowservice.v1.StartNexusOperationExecutionRequest", workflowservice_StartNexusOperationExecutionRequest_fields, 20};

@@ -172,7 +172,7 @@ package final class Runs {
             cancellation.set()
             call.fail(
                 .deadlineExceeded,
-                "the query has not ended within \(milliseconds) ms (node.listMillisecondsMax): narrow its filter")
+                "the query has not ended within \(milliseconds) ms: narrow its filter")
         }
         call.onCancel = { cancellation.set() }
         read(
@@ -262,7 +262,7 @@ extension ServiceCall {
         guard count >= node.limits.node.pendingResultCountMax else { return obstacleToWaiting }
         return GRPCStatus(
             .resourceExhausted,
-            "too many calls wait for workflows on node \(node.id): at most \(node.limits.node.pendingResultCountMax) "
-                + "(node.pendingResultCountMax). Try again later, or at another node")
+            "too many calls wait for workflows on node \(node.id): at most \(node.limits.node.pendingResultCountMax). "
+                + "Try again later, or at another node")
     }
 }

@@ -23,7 +23,7 @@ package final class TaskDispatcher {
     private(set) var isFirstLeader: Bool
     private var sweepAt: Nanoseconds = 0
     private(set) lazy var polls = Polls(
-        on: node, refusal: "polls are waiting here (node.pollCountMax): ask another node, or later"
+        on: node, refusal: "polls are waiting here: ask another node, or later"
     ) { [unowned self] in queue($0) }
     /// Workers that have shut down. A follower knows only its own callers.
     var endedWorkers: EndedWorkers

@@ -1,0 +1,218 @@
+"""Repairs complete the workflows of a real worker, and repeat no step from before the fault."""
+
+import asyncio
+import threading
+import uuid
+
+import diagnosis_pb2 as pb
+import diagnosis_pb2_grpc as rpc
+import grpc
+import pytest
+import repaired_workflows as flows
+from nodes import PATIENCE, Processes, wait_for
+from temporal_player import Player, command
+from temporalio.client import Client, WorkflowFailureError
+from temporalio.worker import UnsandboxedWorkflowRunner, Worker
+
+
+class Shop:
+    """A node, and a worker without a cache, which replays the whole history for each task."""
+
+    def __init__(self, processes):
+        self.node = processes.node("--bootstrap").wait_until_running()
+        self.repairs, self.diagnosis = rpc.RepairServiceStub(self.node.channel), rpc.DiagnosisServiceStub(self.node.channel)
+        self.player = Player(self.node.channel, "operator")
+        for words in ("endpoint create bank --target-namespace default --target-task-queue shop", "namespace create other"):
+            assert (result := processes.run(*words.split(), "--address", self.node.address))[0] == 0, result
+        self.loop = asyncio.new_event_loop()
+        threading.Thread(target=self.loop.run_forever, daemon=True).start()
+        self.wait(self.serve())
+
+    async def serve(self):
+        self.client = await Client.connect(self.node.address)
+        self.worker = Worker(
+            self.client, task_queue="shop", workflows=[flows.Order], activities=[flows.work, flows.charge, flows.retired],
+            nexus_service_handlers=[flows.BankHandler()], workflow_runner=UnsandboxedWorkflowRunner(), max_cached_workflows=0,
+        )  # fmt: skip
+        self.serving = asyncio.create_task(self.worker.run())
+
+    def wait(self, work):
+        return asyncio.run_coroutine_threadsafe(work, self.loop).result(PATIENCE)
+
+    def start(self, shape, name):
+        return self.wait(self.client.start_workflow(flows.Order.run, shape, id=name, task_queue="shop"))
+
+    def fail(self, shape, name):
+        run = self.start(shape, name)
+        with pytest.raises(WorkflowFailureError):
+            self.wait(run.result())
+        flows.FIXED.add(name)
+        return run.result_run_id
+
+    def change_code(self, shape):
+        run = self.start(shape, shape)
+        waits = pb.GetWaitsRequest(run_ids=[run.result_run_id])
+        wait_for("it waits", lambda: [one.reason for one in self.diagnosis.GetWaits(waits).waits] == [pb.WAIT_REASON_SIGNAL])
+        flows.FIXED.add(shape)
+        self.wait(run.signal("wake"))
+        wait_for("it no longer replays", lambda: self.plan(shape).event_id)
+
+    def plan(self, name, **fields):
+        return self.repairs.PlanRepair(pb.PlanRepairRequest(workflow_id=name, **fields))
+
+    def repair(self, name, **fields):
+        return self.repairs.RepairRun(pb.RepairRunRequest(workflow_id=name, **fields))
+
+    def batch(self, query):
+        self.repairs.StartBatchRepair(pb.StartBatchRepairRequest(query=query, job_id=(job := uuid.uuid4().hex), reason="fixed"))
+        return self.job(job)
+
+    def job(self, job):
+        wait_for("the job ends", lambda: self.player.call("DescribeBatchOperation", job_id=job).HasField("close_time"))
+        ended = self.player.call("DescribeBatchOperation", job_id=job)
+        return ended.complete_operation_count, ended.failure_operation_count
+
+    def steps(self, name):
+        self.wait(self.client.get_workflow_handle(name).result())
+        return " ".join(sorted(flows.DONE[name]))
+
+    def groups(self, prefix):
+        return [one for one in self.diagnosis.GetOverview(pb.GetOverviewRequest()).failures if one.newest.workflow_id.startswith(prefix)]
+
+
+@pytest.fixture(scope="module")
+def shop(program, tmp_path_factory):
+    processes = Processes(program, tmp_path_factory.mktemp("repairs"))
+    try:
+        yield (made := Shop(processes))
+        made.wait(made.worker.shutdown())
+    finally:
+        processes.end_all()
+
+
+FAILURES = {
+    "plain": ("charge", "charge reserve"),
+    "parallel": ("charge", "charge reserve tip"),
+    "caught": ("charge", "charge reserve"),
+    "compensated": ("charge work", "apologize charge reserve"),
+    "locals": ("charge", "charge reserve ship"),
+    "bug": ("", "note reserve ship"),
+    "parent": ("charge", "charge reserve"),
+    "siblings": ("charge", "charge reserve"),
+    "operation": ("pay", "charge reserve"),
+}
+
+
+@pytest.mark.parametrize("shape", FAILURES)
+def test_a_failed_run_completes_with_each_step_once(shop, shape):
+    shop.fail(shape, shape)
+    plan = shop.repair(shape).plan
+    assert (" ".join(step.name for step in plan.repeated_steps), shop.steps(shape)) == FAILURES[shape]
+    assert any("not undone" in warning for warning in plan.warnings) == (shape == "compensated")
+
+
+@pytest.mark.parametrize(("shape", "steps"), [("renamed", "new old reserve"), ("inserted", "new reserve")])
+def test_a_run_that_no_longer_replays_continues_before_the_changed_step(shop, shape, steps):
+    shop.change_code(shape)
+    assert shop.batch(f"WorkflowId = '{shape}'") == (1, 0)
+    assert shop.steps(shape) == steps
+
+
+def test_a_step_before_the_fault_runs_again_only_with_permission(shop):
+    shop.change_code("entangled")
+    assert shop.plan("entangled").needs_repeats and shop.batch("WorkflowId = 'entangled'") == (0, 1)
+    shop.repair("entangled", allows_repeats=True)
+    assert shop.steps("entangled") == "new old reserve reserve"
+
+
+def test_a_group_is_retried_once_and_without_workflows_that_were_started_again(shop):
+    runs = [shop.fail("plain", f"group-{number}") for number in range(7)]
+    shop.start("only", "group-0")
+    (group,) = shop.groups("group-")
+    assert (group.count, group.newest.summary) == (6, 'Activity charge failed: BankDown "the bank refuses charge of group-6"')
+    assert shop.diagnosis.GetFailures(pb.GetFailuresRequest(run_ids=["none", runs[6]])).failures == [group.newest]
+    assert not shop.diagnosis.GetFailures(pb.GetFailuresRequest(namespace="other", run_ids=runs)).failures
+    preview = shop.repairs.PlanBatchRepair(pb.PlanBatchRepairRequest(query=group.query))
+    assert (preview.count, preview.repairable_count, [(step.name, step.count) for step in preview.repeated_steps]) == (6, 6, [("charge", 6)])
+    assert [shop.batch(group.query), shop.batch(group.query)] == [(6, 0), (0, 0)]
+    assert {shop.steps(f"group-{number}") for number in range(7)} == {"charge reserve"}
+    assert not shop.groups("group-")
+
+
+def test_a_batch_with_parents_and_their_children_repairs_each_once(shop):
+    for name in ("family-1", "family-2"):
+        shop.fail("siblings", name)
+    assert shop.batch("WorkflowId STARTS_WITH 'family-'") == (8, 0)
+    assert shop.steps("family-1") == shop.steps("family-2") == "charge reserve"
+
+
+def test_a_repeated_call_finds_its_run_and_another_call_is_refused(shop):
+    run = shop.fail("plain", "twice")
+    assert len({shop.repair("twice", run=run, request_id="same").run_id for _ in range(2)}) == 1
+    with pytest.raises(grpc.RpcError, match="has a newer run"):
+        shop.repair("twice", run=run)
+    with pytest.raises(grpc.RpcError, match="NOT_FOUND"):
+        shop.plan("twice", run=run, namespace="other")
+    assert shop.steps("twice") == "charge reserve" and "has not failed" in shop.plan("twice").obstacle
+    assert [step.name for step in shop.plan("twice", event_id=4).repeated_steps] == ["work", "charge"]
+
+
+# The tasks that end with the events 4 and 9 have each scheduled an activity: "first" is event 5, and "second" is event 10.
+ERRORS = {
+    "Failure handling event 10 of type 'EVENT_TYPE_ACTIVITY_TASK_SCHEDULED' during replay.": 9,
+    "Failure handling event 8 of type 'EVENT_TYPE_WORKFLOW_TASK_STARTED' during replay.": 9,
+    "history event is ActivityTaskScheduled: (ActivityId:first, Input:nil), replay command is StartTimer: (TimerId:10)": 4,
+    "extra replay command for StartTimer: (TimerId:6)": 4,
+    "lookup failed for scheduledEventID to activityID: scheduleEventID: 10, activityID: second": 9,
+    "unknown command CommandType: Activity, ID: second, possible causes": 9,
+    "Activity type of scheduled event 'Pack' does not match": 9,
+    "No command scheduled for event HistoryEvent(id: 9223372036854775807, TimerStarted)": 0,
+    "something differs": 0,
+}
+
+
+@pytest.mark.parametrize("message", ERRORS)
+def test_the_errors_of_other_sdks_give_a_point_or_an_obstacle(shop, message):
+    player = Player(shop.node.channel, name := uuid.uuid4().hex)
+    player.run(player.schedule(activity_id="first"))
+    player.signal()
+    player.complete(player.task(), player.schedule(activity_id="second"))
+    player.signal()
+    player.call("RespondWorkflowTaskFailed", task_token=player.task().task_token, failure={"message": f"[TMPRL1100] {message}"})
+    plan = shop.plan(name)
+    assert (plan.event_id, bool(plan.obstacle)) == (ERRORS[message], not ERRORS[message])
+
+
+def test_a_batch_pauses_the_activities_of_one_type(shop):
+    player = Player(shop.node.channel, "paused")
+    player.run(player.schedule(activity_id="1"), player.schedule(activity_id="2", activity_type={"name": "Ship"}))
+    shop.repairs.StartBatchPause(pb.StartBatchPauseRequest(query="WorkflowId = 'paused'", activity_type="Ship", job_id="pause", reason="r"))
+    assert shop.job("pause") == (1, 0)
+    described = player.call("DescribeWorkflowExecution", execution={"workflow_id": "paused"})
+    assert [one.paused for one in described.pending_activities] == [False, True]
+
+
+def test_the_summary_reports_another_namespace(shop):
+    player = Player(shop.node.channel, "elsewhere")
+    player.run(command("fail_workflow_execution", failure={"message": "'adress'"}))
+    player = Player(shop.node.channel, "stuck")
+    player.start()
+    for _ in range(2):
+        player.call("RespondWorkflowTaskFailed", task_token=player.task().task_token, failure={"message": "a bug"})
+    overview = shop.diagnosis.GetOverview(pb.GetOverviewRequest(namespace="other", with_summary=True))
+    assert (overview.verdict, overview.summary.health) == ("No workflow is running.", pb.HEALTH_WARNING)
+    counts = [(one.name, one.stuck_count > 0, one.failed_count > 0) for one in overview.summary.namespaces]
+    assert counts == [("default", True, True), ("other", False, False)]
+    assert [group.newest.summary for group in shop.groups("elsewhere")] == ["The workflow failed: 'adress'"]
+
+
+def test_a_search_takes_a_part_of_an_id_and_is_bounded(shop):
+    def search(text):
+        return shop.diagnosis.SearchWorkflows(pb.SearchWorkflowsRequest(text=text))
+
+    odd = "Parcel-it's 100%_\\"
+    for name in [odd, *(f"parcel-{number}" for number in range(100))]:
+        Player(shop.node.channel, name).start(workflow_type={"name": "SendParcel"})
+    one, many = search("%_"), search("ARCEL")
+    assert (one.workflow_ids, one.is_partial, shop.player.call("CountWorkflowExecutions", query=one.query).count) == ([odd], False, 1)
+    assert (len(many.workflow_ids), many.is_partial, many.other_queries) == (100, True, ["WorkflowType = 'SendParcel'"])

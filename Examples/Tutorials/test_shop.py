@@ -1,4 +1,5 @@
 import asyncio
+import shutil
 from pathlib import Path
 
 from shop import Order, Parcel, shop_worker
@@ -8,7 +9,9 @@ from temporalio.worker import Replayer
 
 
 async def forgotten_order() -> str:
-    server = await WorkflowEnvironment.start_time_skipping(test_server_existing_path="raftoral")
+    program = shutil.which("raftoral")
+    assert program, "raftoral is not installed"
+    server = await WorkflowEnvironment.start_time_skipping(test_server_existing_path=program)
     async with server, shop_worker(server.client):
         return await server.client.execute_workflow(Order.run, Parcel("US", 2), id="test", task_queue="shop")
 

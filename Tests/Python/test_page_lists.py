@@ -84,10 +84,10 @@ def test_the_files_are_sent_compressed_and_stay_small(tab, node):
     assert "main.js" in loaded and sum(sizes[name] for name in loaded) < FIRST_VIEW_BYTES_MAX
 
     tab.expects_refusals = True
-    tab.page.route("**/cluster.js", lambda route: route.abort(), times=1)
-    tab.open("cluster")
+    tab.page.route("**/batches.js", lambda route: route.abort(), times=1)
+    tab.open("batches")
     tab.button("Reload").click()
-    tab.shows("Leader")
+    tab.shows("No batch jobs")
 
 
 def test_the_frame_covers_all_namespaces_and_has_one_row_on_a_phone(tab):

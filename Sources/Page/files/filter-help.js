@@ -9,7 +9,7 @@ import { shared } from "./visit.js";
 const BUILT_IN = {
   WorkflowType: "keyword", WorkflowId: "keyword", RunId: "choice", TaskQueue: "keyword", ExecutionStatus: "choice",
   ParentWorkflowId: "keyword", RootWorkflowId: "keyword", StartTime: "datetime", CloseTime: "datetime", ExecutionDuration: "duration",
-  HistoryLength: "int", HistorySizeBytes: "int",
+  HistoryLength: "int", HistorySizeBytes: "int", TemporalScheduledById: "keyword", TemporalWorkerDeploymentVersion: "keyword",
 };
 /** Each operator with its label, and the types that have it. */
 const OPERATORS = /** @type {const} */ ([
@@ -35,7 +35,8 @@ const EXAMPLES = {
 function condition({ attribute, operator, value }, type) {
   const name = /^(?!(and|or|not|in|is|null|between|group|order|limit)$)[a-z]\w*$/i.test(attribute) ? attribute : `\`${attribute}\``;
   if (operator.endsWith("NULL")) return `${name} ${operator}`;
-  return `${name} ${operator} ${/int|double|bool/.test(type) ? value : quote(type === "datetime" ? new Date(value).toJSON() ?? "" : value)}`;
+  const text = type === "datetime" ? new Date(value).toJSON() ?? "" : value;
+  return `${name} ${operator} ${/int|double|bool/.test(type) ? text : quote(text)}`;
 }
 
 /** @param {string} filter that of the list @param {Map<string, string>} custom the types of search attributes */

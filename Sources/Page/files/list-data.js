@@ -91,14 +91,15 @@ export class RunList {
     const { executions: listed = [], nextPageToken = "" } = await visit.call("ListWorkflowExecutions", request, 70);
     const shown = asked === this.shownVersion && this.rows?.length ? this.rows : listed;
     const { rows, waits } = await updated(visit, shown, listed);
-    const runIds = rows.filter((run) => /FAILED|TIMED_OUT|TERMINATED/.test(run.status ?? "")).map(runId);
-    const answer = runIds.length ? await visit.call("GetFailures", { runIds }) : {};
     if (asked !== this.version) return;
     if (shown === listed) this.pages.next = nextPageToken;
     const shownIds = new Set(shown.map(runId));
     this.newCount = this.pages.token ? 0 : listed.filter((run) => !shownIds.has(runId(run))).length;
-    this.failures = new Map(answer.failures?.map((failure) => [failure.runId, failure]));
     [this.rows, this.waits, this.shownVersion] = [rows, waits, asked];
+    // The rows are shown even if this call fails.
+    const runIds = rows.filter((run) => /FAILED|TIMED_OUT|TERMINATED/.test(run.status ?? "")).map(runId);
+    const answer = runIds.length ? await visit.call("GetFailures", { runIds }) : {};
+    this.failures = new Map(answer.failures?.map((failure) => [failure.runId, failure]));
   }
 
   /** @param {Visit} visit */

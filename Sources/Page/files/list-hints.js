@@ -1,6 +1,6 @@
 // Where else to look when a list is empty.
 import { Code } from "./api.js";
-import { int, plural } from "./format.js";
+import { int, plural, quote } from "./format.js";
 import { prefixFilter } from "./list-data.js";
 import { ANY_TIME, listHref } from "./list-options.js";
 import { link } from "./parts.js";
@@ -39,6 +39,9 @@ export async function* hints(visit, { text, textFilter, isSearch, status, range 
   }
   if (total || !isSearch) return;
   yield await inColdStorage(visit, text);
+  const q = `ActivityId STARTS_WITH ${quote(text)}`;
+  const activities = await visit.call("ListActivityExecutions", { query: q, pageSize: 1 }).catch(() => undefined);
+  if (activities?.executions) yield link(href("activities", { q }), "Show the standalone activities with this id");
   const { namespaces = [] } = shared.overview ?? await visit.call("GetOverview");
   const others = namespaces.filter((name) => name !== visit.namespace);
   for (const ns of others.slice(0, SEARCHED_NAMESPACE_COUNT_MAX)) {

@@ -36,6 +36,12 @@ function range() {
   return { isOfEnd: time === "end", period: PERIODS.find(([key]) => key === last), from: Date.parse(from), to: Date.parse(to) };
 }
 
+export function rangeMistake() {
+  const [given, { period, from, to }] = [parameters(), range()];
+  const wrong = (given.last && !period && "last") || (given.from && isNaN(from) && "from") || (given.to && isNaN(to) && "to");
+  return wrong && h("p.notice.failed", `The list ignores "${wrong}=${given[wrong]}" in the address. Choose a time range from the menu.`);
+}
+
 /** @param {number} now */
 export function rangeFilter(now) {
   const { isOfEnd, period, from, to } = range();

@@ -1,5 +1,6 @@
 // Opens the view of the address, polls the verdict, and handles the keys.
 import { asCallError, call, Code, node, post } from "./api.js";
+import { cluster } from "./cluster.js";
 import { codecNotice } from "./codec-notice.js";
 import { closeDialog, drawDialog, showDialog, toast } from "./dialog.js";
 import { find, h, render } from "./dom.js";
@@ -14,10 +15,11 @@ import { href, isDown, refresh, route, shared, Visit } from "./visit.js";
 import { workflows } from "./workflows.js";
 
 /**
- * The views that have been loaded. The list is one from the start, so that no key is lost after "/".
+ * The views that have been loaded. The list is there from the start so that no key is lost after "/", and the cluster so that it can
+ * name the other nodes when this one has failed.
  * @type {Map<string, View>}
  */
-const views = new Map(Object.entries({ overview, workflows }));
+const views = new Map(Object.entries({ overview, workflows, cluster }));
 /** @type {Map<string, () => Promise<View>>} */
 const LOADERS = new Map(Object.entries({
   run: async () => (await import("./run.js")).run,
@@ -29,7 +31,6 @@ const LOADERS = new Map(Object.entries({
   deployments: async () => (await import("./deployments.js")).deployments,
   endpoints: async () => (await import("./endpoints.js")).endpoints,
   namespace: async () => (await import("./namespace.js")).namespace,
-  cluster: async () => (await import("./cluster.js")).cluster,
 }));
 /** Browsers remember an import that has failed, so only a reload helps. */
 const NOT_LOADED = "A part of the web UI did not load. The node may be down, or may have been upgraded. Reload to try again.";

@@ -29,11 +29,6 @@ export const runHref = (execution) =>
 export const shared = {
   /** @type {Overview | undefined} */
   overview: undefined,
-  /**
-   * The overview of all namespaces that the caller may read.
-   * @type {Overview | undefined}
-   */
-  all: undefined,
   draw() {},
   /** @type {(error: unknown) => void} */
   report() {},

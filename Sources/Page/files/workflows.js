@@ -4,12 +4,12 @@ import { actionButton } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, words } from "./format.js";
 import { PAGE_SIZE, prefixFilter, RunList, runsFilter } from "./list-data.js";
-import { columnsMenu, listHref, rangeMenu, submitted, viewsMenu } from "./list-options.js";
+import { columnsMenu, listHref, rangeMenu, rangeMistake, submitted, viewsMenu } from "./list-options.js";
 import { BUILT_IN_COLUMNS, runTable } from "./list-table.js";
-import { remedies } from "./overview.js";
 import { button, dotted, empty, explanation, heading, link, muted } from "./parts.js";
 import { payloadValue } from "./payloads.js";
 import { kept } from "./place.js";
+import { failureRemedy, remedies } from "./problems.js";
 import { href, shared } from "./visit.js";
 
 const STATUSES = {
@@ -35,7 +35,7 @@ function selection(list) {
     !list.isAllSelected && total > list.selected.size &&
       button(`Select all ${count(total)}`, () => (list.isAllSelected = true), { class: "plain" }),
     h("div.buttons", jobs?.BULK_VERBS.map((verb) =>
-      actionButton(verb, () => jobs?.bulk(verb, query()), /Cancel|Terminate/.test(verb) ? "danger" : ""))));
+      actionButton(verb, () => jobs?.bulk(verb, query()), jobs?.isFinal(verb) ? "danger" : ""))));
 }
 
 /** @param {RunList} list */
@@ -81,10 +81,12 @@ const nothing = (list, hints) => (list.query ? empty("No workflow matches",
   : empty("No workflows yet"));
 
 /**
- * The problem of the overview whose runs these are.
+ * The problem or the group of failures whose runs these are.
  * @param {string} filter
  */
 function problemNotice(filter) {
+  const group = shared.overview?.failures?.find((found) => found.query === filter);
+  if (group) return h("div.notice.stuck", h("div", explanation(group.newest?.summary)), h("div.buttons", failureRemedy(group)));
   const problem = shared.overview?.problems?.find((found) => found.query === filter && !found.isOfActivities && !found.isOfOperations);
   return problem &&
     h("div.notice.stuck", h("div", explanation(problem.summary), h("p", problem.remedy)), h("div.buttons", remedies(problem)));
@@ -100,7 +102,9 @@ export function workflows(visit) {
   let registered = {};
   const attributes = () => attributeTypes(list.rows ?? [], registered);
   const isInvalid = () => visit.error?.code === Code.invalid;
-  const showHelp = async () => (await import("./filter-help.js")).showFilterHelp(isInvalid() ? "" : list.textFilter, attributes());
+  // A condition narrows the list, unless that would fill the box with the ids that a search has found.
+  const baseFilter = () => (isInvalid() || (list.isSearch && (!list.rows?.length || list.textFilter.length > 200)) ? "" : list.textFilter);
+  const showHelp = async () => (await import("./filter-help.js")).showFilterHelp(baseFilter(), attributes());
 
   async function loadHints() {
     hints = [];
@@ -127,6 +131,7 @@ export function workflows(visit) {
       columnsMenu([...attributes().keys(), ...BUILT_IN_COLUMNS.keys()])),
     isInvalid() && h("div.buttons", button("Help with filters", showHelp),
       h("a.button", { href: listHref({ q: prefixFilter(list.text) }) }, "Find ids that begin with this text")),
+    rangeMistake(),
     problemNotice(list.text),
     list.found?.isPartial && h("p.notice", "This list has all ids that begin with your text, but may lack some that only contain it. ",
       "For a complete list, type the beginning of the id."),

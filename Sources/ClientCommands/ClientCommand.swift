@@ -91,13 +91,14 @@ package struct ClusterClient {
 
     /// With `waits`, for as long as it takes. `kind`: every command is recognised by the cluster when it is repeated.
     package func call<Request: MethodRequest>(
-        _ request: Request, kind: CallKind = .read, waits: Bool = false
+        _ request: Request, kind: CallKind = .read, waits: Bool = false, until deadline: Nanoseconds = .max
     ) async throws(ClientFailure) -> Request.Answer {
         let channel = try await signedInChannel()
+        let remaining = deadline - min(deadline, environment.clock.now)
         do throws(GRPCStatus) {
             return try await channel.call(
                 Request.methodPath, request, Request.Answer.self, kind: kind,
-                timeout: waits ? nil : .seconds(options.timeout))
+                timeout: waits ? nil : min(.seconds(options.timeout), remaining))
         } catch {
             throw ClientFailure(
                 error, at: options.address.addresses, method: Request.methodPath, isCleartext: !options.security.isTLS)

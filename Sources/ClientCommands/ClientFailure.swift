@@ -24,6 +24,8 @@ package struct ClientFailure: Error {
     var mayPass = false
     /// The time that the command had for the call is over.
     var isTimeout = false
+    /// Nil unless a call has failed.
+    var code: GRPCCode?
 
     package init(_ text: String, _ exit: ClientExit = .failed) {
         self.text = text
@@ -66,7 +68,8 @@ package struct ClientFailure: Error {
             case .notFound: Self.whereToLook(after: method)
             case .alreadyExists where method == Temporal.RegisterNamespaceRequest.methodPath:
                 "\n  • 'raftoral namespace update' changes it."
-            case .alreadyExists where method.hasSuffix("/CreateSchedule"): "\n  • 'raftoral schedule update' changes it."
+            case .alreadyExists where method.hasSuffix("/CreateSchedule"):
+                "\n  • 'raftoral schedule update' changes it."
             case .alreadyExists where method.hasSuffix("/AddSearchAttributes"): ""
             case .alreadyExists: "\n  • Choose another id, or leave it out to get a generated one."
             case .resourceExhausted:
@@ -84,6 +87,7 @@ package struct ClientFailure: Error {
             case .unauthenticated, .permissionDenied: .notAllowed
             default: .failed
             }
+        code = status.code
         isTimeout = status.code == .deadlineExceeded
         mayPass = status.code == .unavailable
         text = "\(status.message.isEmpty ? "\(status.code)" : status.message)\(hint)"

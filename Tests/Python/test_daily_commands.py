@@ -71,6 +71,7 @@ def test_each_option_of_a_schedule_can_be_cleared(node):
     }
     given = shown | {"notes": "n", "time-zone": "Asia/Tokyo", "memo": "a=b", "search-attribute": "Region=eu"}
     create = "schedule create --type Waits --task-queue unpolled --workflow-id w"
+    assert "one --input" in node.run("schedule create sums --type fibonacci --input 1 --input 2", code=FAILED)
     node.run(create, "bare")
     node.run(create, "full", "--every=1d", *(f"--{name}={value}" for name, value in given.items()))
     assert node.json("schedule describe full")["details"]["options"] == shown | {"workflow-id": "w"}

@@ -6,7 +6,10 @@ extension DeploymentCommand {
     struct Rollback: ClientCommand {
         static let configuration = CommandConfiguration(
             commandName: "rollback", abstract: "End the ramp or, if there is none, return to the previous version.",
-            discussion: "Pinned workflows stay on their version. 'raftoral deployment pin' moves one.")
+            discussion: """
+                Each call takes one step, and a second return undoes the first. In scripts that retry, use 'set-current' or \
+                'ramp --end'. Pinned workflows stay on their version: 'raftoral deployment pin' moves one.
+                """)
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -16,13 +19,15 @@ extension DeploymentCommand {
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             let (namespace, name) = (target.scope.name, target.name)
-            let read = try await client.call(Temporal.DescribeWorkerDeploymentRequest(namespace: namespace, deploymentName: name))
+            let read = try await client.call(
+                Temporal.DescribeWorkerDeploymentRequest(namespace: namespace, deploymentName: name))
             let info = read.workerDeploymentInfo ?? .init()
             // The token makes the cluster refuse the rollback if somebody has changed the deployment meanwhile.
             if info.routingConfig?.rampingVersion.isEmpty == false {
                 try await client.write(
                     Temporal.SetWorkerDeploymentRampingVersionRequest(
-                        namespace: namespace, deploymentName: name, conflictToken: read.conflictToken, identity: identity))
+                        namespace: namespace, deploymentName: name, conflictToken: read.conflictToken,
+                        identity: identity))
             } else {
                 try await client.write(
                     Temporal.SetWorkerDeploymentCurrentVersionRequest(

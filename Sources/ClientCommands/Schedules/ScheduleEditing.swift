@@ -27,7 +27,8 @@ extension ScheduleCommand {
             var action = Temporal.NewWorkflowExecutionInfo(
                 workflowID: target.id, workflowType: .init(name: type),
                 taskQueue: .init(name: taskQueue ?? Execution.functionQueue, kind: .normal))
-            action.input = input.isGiven ? try input.payloads() : action.emptyInput
+            action.input = try input.payloads()
+            try action.fitInput(givenCount: input.count)
             workflow.apply(to: &action)
             var schedule = Temporal.Schedule(action: .init(startWorkflow: action), state: .init(paused: paused))
             try times.apply(to: &schedule)
@@ -77,6 +78,7 @@ extension ScheduleCommand {
             if let type { action.workflowType = .init(name: type) }
             if let taskQueue { action.taskQueue = .init(name: taskQueue, kind: .normal) }
             if input.isGiven { action.input = arguments }
+            try action.fitInput(givenCount: input.count)
             workflow.apply(to: &action)
             schedule.action = .init(startWorkflow: action)
             // The token keeps this update from undoing one that came between the read and the write.
@@ -117,9 +119,7 @@ enum SchedulePart: String, Choice {
         case .remainingActions:
             schedule.state?.limitedActions = false
             schedule.state?.remainingActions = 0
-        case .input:
-            let empty = schedule.action?.startWorkflow?.emptyInput ?? []
-            schedule.action?.startWorkflow?.input = empty
+        case .input: schedule.action?.startWorkflow?.input = []
         case .retry: schedule.action?.startWorkflow?.retryPolicy = nil
         case .priority: schedule.action?.startWorkflow?.priority = []
         case .pinnedVersion: schedule.action?.startWorkflow?.versioningOverride = []

@@ -36,8 +36,12 @@ struct ScheduledWorkflowOptions: ParsableArguments {
 }
 
 extension Temporal.NewWorkflowExecutionInfo {
-    /// A Temporal workflow may take no argument, but a Swift workflow always has an input.
-    var emptyInput: [UInt8] {
-        taskQueue?.name == Execution.functionQueue ? RaftoralBase.Payload(data: Array("null".utf8)).list : []
+    /// A Temporal workflow takes any number of arguments, but a Swift workflow has exactly one input.
+    mutating func fitInput(givenCount: Int) throws(ClientFailure) {
+        guard taskQueue?.name == Execution.functionQueue else { return }
+        guard givenCount <= 1 else {
+            throw ClientFailure("a Swift workflow takes one --input. For a Temporal workflow, give its --task-queue")
+        }
+        if input.isEmpty { input = RaftoralBase.Payload(data: Array("null".utf8)).list }
     }
 }

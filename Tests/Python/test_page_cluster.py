@@ -47,7 +47,7 @@ def test_the_overview_sends_a_lost_webhook_again_and_leads_to_a_stopped_schedule
         p.terminate()
         server.next().answer(400)
         tab.open("overview")
-        tab.shows("1 schedule starts nothing. 1 callback was given up.")
+        tab.shows("1 schedule is not starting workflows. 1 callback was given up.")
         tab.begin("Send again…")
         tab.confirm()
         server.next().answer(200)

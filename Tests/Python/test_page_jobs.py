@@ -207,7 +207,7 @@ def test_a_version_is_ramped_promoted_and_rolled_back(tab, player, by):
     tab.begin("Promote…", tab.row(ODD))
     player.call("SetWorkerDeploymentCurrentVersion", deployment_name=by, build_id="older")
     tab.confirm()
-    tab.shows("Nothing was changed", within=tab.dialog)
+    tab.shows("Nothing was changed", "No worker of this version", within=tab.dialog)
 
 
 @by_both

@@ -64,6 +64,7 @@ export function changeActivityOptions({ workflowId, runId, activityId = "" }, cu
     command: (values) => command("raftoral activity update",
       { workflow: workflowId, run: runId, ...(values.restore ? { "restore-options": true } : form.flags(values)) }, activityId),
     async perform(values, requestId) {
+      /** @type {Requests["UpdateActivityExecutionOptions"]} */
       const change = values.restore ? { restoreOriginal: true } : form.change(values);
       await send("UpdateActivityExecutionOptions", { workflowId, runId, activityId, identity, requestId, ...change });
       return values.restore ? "The original options are restored." : "The options are changed.";
@@ -78,7 +79,8 @@ export function optionFacts(options = {}) {
     "for one attempt": options.startToCloseTimeout, "for all attempts": options.scheduleToCloseTimeout,
     "in the queue": options.scheduleToStartTimeout, "between heartbeats": options.heartbeatTimeout,
   };
-  const growth = backoffCoefficient > 1 ? `, then ×${count(backoffCoefficient)} up to ${durationText(maximumInterval)}` : "";
+  const cap = span(maximumInterval) ? ` up to ${durationText(maximumInterval)}` : "";
+  const growth = backoffCoefficient > 1 ? `, then ×${count(backoffCoefficient)}${cap}` : "";
   return {
     Timeouts: Object.entries(timeouts).filter(([, value]) => span(value))
       .map(([text, value]) => `${durationText(value)} ${text}`).join(", "),

@@ -145,7 +145,7 @@ async function work(entries) {
   for (let batch; place === visitCount && (batch = waiting.shift());) {
     try {
       const results = await convert(batch[0].server, "decode", batch.map((entry) => entry.stored));
-      batch.forEach((entry, at) => settle(entry, results[at]));
+      if (place === visitCount) batch.forEach((entry, at) => settle(entry, results[at]));
     } catch (error) {
       const isOfPayload = error instanceof Rejection;
       if (isOfPayload && batch.length > 1 && splitCount++ < SPLIT_COUNT_MAX) waiting.unshift(batch.splice(0, batch.length >> 1), batch);

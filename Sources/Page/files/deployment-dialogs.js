@@ -1,18 +1,19 @@
 // Changing which version of a deployment gets the work.
 import { identity } from "./actions.js";
-import { asCallError } from "./api.js";
-import { command, openAction, send } from "./dialog.js";
+import { asCallError, call } from "./api.js";
+import { command, drawDialog, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { labeled, number } from "./form.js";
 import { clip, moment } from "./format.js";
-import { facts } from "./parts.js";
-import { refresh } from "./visit.js";
+import { facts, state } from "./parts.js";
+import { refresh, route } from "./visit.js";
 
 /** @typedef {Calls["DescribeWorkerDeployment"]} Deployment */
 /** @typedef {{current: string, ramping?: string, percent?: number}} Routing An empty build id stands for unversioned workers. */
 
 /** @type {Field} */
-const FORCE = { name: "force", label: "Even if the version has no workers, or lacks a busy task queue", isCheck: true };
+const FORCE = { name: "force", label: "Continue even if this version lacks a task queue that is in use", isCheck: true };
+const CHECKED_QUEUE_COUNT_MAX = 5;
 const PINNED = "Pinned workflows stay on their version.";
 
 /** @param {string} build */
@@ -41,6 +42,23 @@ const formerBuilds = ({ workerDeploymentInfo: info }) => (info?.versionSummaries
   .filter((version) => version.lastCurrentTime && version.status !== "WORKER_DEPLOYMENT_VERSION_STATUS_CURRENT")
   .sort((a, b) => moment(b.lastCurrentTime) - moment(a.lastCurrentTime)).map((version) => version.deploymentVersion?.buildId ?? "");
 
+/**
+ * The node accepts a version whose workers have stopped, and its workflows then wait. That is likely in a rollback.
+ * @param {string} deploymentName @param {string} buildId
+ */
+async function workerWarning(deploymentName, buildId) {
+  if (!buildId) return "New workflows will wait unless workers without a version are running.";
+  const { namespace } = route();
+  const { versionTaskQueues: queues = [] } =
+    await call("DescribeWorkerDeploymentVersion", { namespace, deploymentVersion: { deploymentName, buildId } });
+  for (const { name, type } of queues.slice(0, CHECKED_QUEUE_COUNT_MAX)) {
+    const { pollers = [] } = await call("DescribeTaskQueue", { namespace, taskQueue: { name }, taskQueueType: type });
+    if (pollers.some(({ deploymentOptions: own }) => own?.deploymentName === deploymentName && own.buildId === buildId)) continue;
+    return `No worker of this version has polled the queue ${name} recently. Start one first, or its tasks will wait.`;
+  }
+  return queues.length ? "" : "No worker of this version has polled yet. Start one first.";
+}
+
 /** @param {unknown} error */
 function explainConflict(error) {
   if (!asCallError(error).message.startsWith("conflict token")) throw error;
@@ -56,12 +74,27 @@ function reroute({ workerDeploymentInfo: info = {}, conflictToken }, action, cha
   const { name: deploymentName = "", managerIdentity: manager } = info;
   const before = routingOf(info.routingConfig);
   const override = { name: "manager", label: `Act as its manager, ${manager}`, isCheck: true, help: "The manager may undo your change." };
+  /** @type {Map<string, string>} */
+  const warnings = new Map();
+
+  /** @param {Partial<Routing>} changed */
+  function outcome(changed) {
+    const build = changed.current ?? changed.ramping ?? before.current;
+    if (!warnings.has(build)) {
+      warnings.set(build, "");
+      workerWarning(deploymentName, build).catch(() => "Check that the workers of this version are running.")
+        .then((text) => warnings.set(build, text)).then(drawDialog);
+    }
+    return [h("div.preview", facts({ Now: routingText(before), Afterwards: routingText({ ...before, ...changed }) })),
+      warnings.get(build) && h("p.stuck", state("stuck"), warnings.get(build))];
+  }
+
   openAction({
     ...action,
     fields: [...(action.fields ?? []), ...(manager ? [override] : [])],
     preview(values) {
       try {
-        return h("div.preview", facts({ Now: routingText(before), Afterwards: routingText({ ...before, ...change(values) }) }));
+        return outcome(change(values));
       } catch {
         // The mistake is shown in place of the command.
         return null;
@@ -79,6 +112,7 @@ function reroute({ workerDeploymentInfo: info = {}, conflictToken }, action, cha
       if (manager && !values.manager) throw new Error(`${manager} manages this deployment. Change it there, or act as its manager.`);
       const { current, ramping, percent } = change(values);
       const force = Boolean(values.force);
+      /** @type {Requests["SetWorkerDeploymentCurrentVersion"]} */
       const request = {
         deploymentName, conflictToken, identity: manager ?? identity, ignoreMissingTaskQueues: force, allowNoPollers: force,
       };
@@ -126,7 +160,7 @@ export function rollBack(deployment) {
   const choices = [...formerBuilds(deployment), ""].map((build) => [build, buildText(build)]);
   return reroute(deployment, {
     title,
-    text: `Makes an earlier version current again. Check that its workers are still running. ${PINNED}`,
+    text: `Makes an earlier version current again. ${PINNED}`,
     verb: "Roll back",
     fields: [{ name: "build", label: "Version", choices }, FORCE],
   }, ({ build }) => ({ current: build }));

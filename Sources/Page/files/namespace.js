@@ -71,7 +71,8 @@ function settings({ namespaceInfo: info = {}, config = {} }) {
     State: info.state === "NAMESPACE_STATE_DEPRECATED" && state("stuck", "Deprecated: starts are refused"),
     Retention: `Ended runs are kept ${span(retention) >= FOREVER_MILLISECONDS ? "forever" : `for ${durationText(retention)}`}.`,
     "Cold storage": config.historyArchivalState === "ARCHIVAL_STATE_ENABLED"
-      ? ["Runs are exported to ", h("code", config.historyArchivalUri), " before they are deleted. Search for a full workflow id to open one."]
+      ? ["Runs are exported to ", h("code", config.historyArchivalUri),
+        " before they are deleted. Search for a full workflow id to open one."]
       : "Off. Runs are not exported before they are deleted.",
   });
 }
@@ -97,7 +98,8 @@ export function namespace(visit) {
         facts(Object.fromEntries(Object.entries(RUN_LIMITS).map(([key, title]) => [title, amount(key, usage.limits?.[key])])))),
       h("p.muted", "An admin changes the settings above with ", h("code", "raftoral namespace update"), "."),
       h("h2", "Concurrency limits"),
-      limits ? table("limits", ["Applies to.main.wide", "Limit.number", "Running.number", "Waiting.number", "Actions"], limits.map(limitRow))
+      limits ? table("limits", ["Applies to.main.wide", "Limit.number", "Running.number", "Waiting.number", "Actions"],
+        limits.map(limitRow))
         : h("p.muted", "None. To limit how many workflows or activities run at once, use ", h("code", "raftoral limit set"), "."),
       h("h2", "Search attributes"),
       attributes.length ? h("div.figures", facts(Object.fromEntries(attributes))) : h("p.muted", "None are registered."),

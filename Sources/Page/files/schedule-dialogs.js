@@ -149,7 +149,7 @@ export function editSchedule(scheduleId, { schedule: original = {}, conflictToke
 /** @param {Values} values */
 function period({ from, to }) {
   const [startTime, endTime] = [TIME.parse(from), TIME.parse(to)];
-  if (!startTime || !endTime) throw new Error("Enter the start and the end of the period.");
+  if (!startTime || !endTime) throw new NoCommand("Enter the start and the end of the period.");
   if (startTime > endTime) throw new Error("The period ends before it starts.");
   return { startTime, endTime };
 }
@@ -168,15 +168,14 @@ async function matchText(scheduleId, { startTime, endTime }) {
 
 /** @param {string} scheduleId */
 export function backfillSchedule(scheduleId) {
-  const daysAgo = (days = 0) => new Date(now() - days * 86400000).toISOString().slice(0, 16);
   let [counted, sentence] = ["", ""];
   openAction({
     title: `Backfill ${clip(scheduleId, 80)}`,
     text: "Starts a run for each scheduled time in the period, including both ends. Times that have already run will run again.",
     verb: "Start backfill",
     fields: [
-      { name: "from", label: "From (UTC)", isTime: true, isHalf: true, value: daysAgo(1) },
-      { name: "to", label: "To (UTC)", isTime: true, isHalf: true, value: daysAgo() },
+      { name: "from", label: "From (UTC)", isTime: true, isHalf: true },
+      { name: "to", label: "To (UTC)", isTime: true, isHalf: true, value: new Date(now()).toISOString().slice(0, 16) },
       { name: "overlap", label: OVERLAP_LABEL, ...OVERLAP.field, value: "buffer-all" },
     ],
     preview(values) {

@@ -79,6 +79,7 @@ export function startAgain(workflowId, { workflowExecutionStartedEventAttributes
   const attributes = Object.entries(first.searchAttributes?.indexedFields ?? {}).filter(([name]) => !SERVER_ATTRIBUTES.test(name));
   const text = [
     "Starts a new run with the same input and options. Every step runs again.",
+    first.initiator === "CONTINUE_AS_NEW_INITIATOR_WORKFLOW" && "This run continued an earlier one, which supplied its input.",
     first.parentWorkflowExecution && "The new run has no parent, so the parent of this run will not get its result.",
     first.completionCallbacks && "Completion callbacks are not copied.",
     span(first.firstWorkflowTaskBackoff) > 0 && !cronSchedule && "The start delay is not copied.",

@@ -7,6 +7,22 @@ func shellCommand(_ words: String, in namespace: String, about id: String? = nil
     return "raftoral \(words)\(option)\(argument)"
 }
 
+/// The connection flags that the user typed, each after a space. A suggested change must not go to another cluster.
+func typedConnectionFlags() -> String {
+    let names: Set<Substring> = [
+        "-a", "--address", "--config", "--tls", "--tls-ca", "--tls-cert", "--tls-key", "--tls-server-name",
+        "--token-file",
+    ]
+    var words = ((try? ProgramArguments.read()) ?? []).prefix { $0 != "--" }
+    var text = ""
+    while let word = words.popFirst() {
+        guard names.contains(word.prefix { $0 != "=" }) else { continue }
+        text += " \(word.shellQuoted)"
+        if word != "--tls", !word.contains("="), let value = words.popFirst() { text += " \(value.shellQuoted)" }
+    }
+    return text
+}
+
 extension String {
     /// One word for a POSIX shell, also for an interactive bash, which expands `!`.
     var shellQuoted: String {

@@ -95,7 +95,7 @@ package struct StatusCommand: ClientCommand {
 
 extension FailureGroup {
     fileprivate var retryCommand: String {
-        "\(shellCommand("batch start retry", in: namespace)) --query \(query.shellQuoted) --reason retry"
+        "\(shellCommand("batch start retry", in: namespace)) --query \(query.shellQuoted) --reason retry\(typedConnectionFlags())"
     }
 }
 
@@ -112,7 +112,7 @@ extension WorkflowProblem {
         }
         var commands = ["\(noun) list"]
         if reason == .workflowTaskFails, cause == "non-determinism" {
-            commands.append("batch start reset --reason retry")
+            commands.append("batch start reset --reason retry\(typedConnectionFlags())")
         }
         return commands.map { "\(shellCommand($0, in: namespace)) --query \(query.shellQuoted)" }
     }

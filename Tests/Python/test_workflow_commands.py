@@ -69,7 +69,7 @@ def shop(night):
 
 def test_a_start_has_all_options_and_a_copy_keeps_them(shop):
     start = """workflow start --type T --task-queue idle --id first --input -1 --input '"a,b"' --execution-timeout 2h --run-timeout 1h
-        --task-timeout 20s --memo customer=Zoë --search-attribute Total=12 --attempts 4 --retry-interval 500ms --non-retryable Declined
+        --task-timeout 20s --memo 'customer="Zo\\u00eb"' --search-attribute Total=12 --attempts 4 --retry-interval 500ms --non-retryable Declined
         --priority 2 --fairness-key acme --summary short --details long --request-id once"""
     shop("search-attribute create Total --type int")
     assert shop.json(start)["runUUID"] == shop.json(start)["runUUID"]

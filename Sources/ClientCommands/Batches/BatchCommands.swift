@@ -74,7 +74,9 @@ extension ClusterClient {
         }
         report(view, view.line)
         guard waits, view.state == "failed" || view.failed > 0 else { return }
-        throw ClientFailure("The batch job has not acted on all runs: \(view.reason)")
+        let failure = ClientFailure("The batch job has not acted on all runs: \(view.reason)")
+        throw view.action == "reset"
+            ? failure.adding("'raftoral batch start retry --dry-run' shows why runs are skipped.") : failure
     }
 }
 

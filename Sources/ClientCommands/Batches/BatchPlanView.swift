@@ -19,6 +19,8 @@ struct BatchPlanView: Encodable {
         }
     }
 
+    var skipsAll: Bool { count > 0 && repairableCount == 0 && UInt64(plans.count) == count }
+
     var lines: [String] {
         guard !plans.isEmpty else { return [] }
         let sample =

@@ -71,6 +71,11 @@ extension BatchCommand {
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
+            if settings.order.isGiven {
+                Console.error(
+                    "! The job replaces priority, fairness key and weight together. Those not given get their defaults."
+                )
+            }
             guard yes, !dryRun else { return try await preview(client) }
             let job = job ?? UUID().uuidString.lowercased()
             if let operation = try operation() {
@@ -82,6 +87,11 @@ extension BatchCommand {
             } else if action.isRepair {
                 let plan = try await planRepair(client)
                 if options.output == .table { plan.lines.forEach(Console.show) }
+                // With --job, this may repeat a command whose job has already retried the other runs.
+                if plan.skipsAll, self.job == nil {
+                    throw ClientFailure(
+                        "None of the runs can be retried, so no job was started. --dry-run shows the reasons.")
+                }
                 try await client.write(
                     StartBatchRepairRequest(
                         namespace: scope.name, query: plan.query, allowsRepeats: allowRepeats, jobID: job,

@@ -10,6 +10,8 @@ struct RunTarget: ParsableArguments {
 
     /// Another command about this run, for the user to copy.
     func command(_ verb: String) -> String {
-        shellCommand("workflow \(verb)\(run.map { " --run \($0.shellQuoted)" } ?? "")", in: scope.name, about: id)
+        shellCommand(
+            "workflow \(verb)\(run.map { " --run \($0.shellQuoted)" } ?? "")\(typedConnectionFlags())", in: scope.name,
+            about: id)
     }
 }

@@ -71,16 +71,17 @@ extension WorkflowCommands {
         private func showValues(_ answer: DescribeWorkflowResponse) {
             let attributes = answer.searchAttributes.filter { isCustomAttribute($0.key) }
             for (label, values) in [("memo", answer.memo), ("search attributes", attributes)] where !values.isEmpty {
-                let entries = values.map { "\($0.key)=\(payloadText($0.value))" }
+                let entries = values.map { "\($0.key)=\(readableText($0.value))" }
                 Console.show("\(label) \(entries.sorted().joined(separator: ", "))")
             }
-            let arguments = answer.arguments.map(payloadText)
+            let arguments = answer.arguments.map(readableText)
             Console.show("input \(arguments.isEmpty ? "-" : arguments.joined(separator: ", "))")
         }
 
         private func showOutcome(_ answer: DescribeWorkflowResponse, _ failure: RunFailure?) {
             Console.show(
-                answer.failure.isEmpty ? "result \(answer.result.map(payloadText) ?? "-")" : "failure \(answer.failure)"
+                answer.failure.isEmpty
+                    ? "result \(answer.result.map(readableText) ?? "-")" : "failure \(answer.failure)"
             )
             guard let failure, !answer.summary.isSwift else { return }
             if !failure.step.isEmpty { Console.show("  \(failure.summary)") }
@@ -99,7 +100,7 @@ extension WorkflowCommands {
                     [
                         "\($0.position)", $0.kind, $0.key, "\($0.epoch)", "\($0.attempt)", "\($0.logIndex)",
                         $0.idempotencyKey.isEmpty ? "-" : $0.idempotencyKey,
-                        $0.failure.isEmpty ? $0.value.map(payloadText) ?? "-" : "✗ \($0.failure)",
+                        $0.failure.isEmpty ? $0.value.map(readableText) ?? "-" : "✗ \($0.failure)",
                     ]
                 })
         }
@@ -140,3 +141,5 @@ extension Temporal.Duration {
     /// Nil for 0, which means no limit.
     fileprivate var limitText: String? { milliseconds > 0 ? TimeSpan(milliseconds: milliseconds).description : nil }
 }
+
+private func readableText(_ payload: Payload) -> String { readableJSON(ArraySlice(payloadText(payload).utf8)) }

@@ -21,13 +21,10 @@ extension WorkflowCommands {
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            var answer = ListWorkflowsResponse()
-            if let filter = try await filter(client) {
-                answer = try await client.call(
-                    ListWorkflowsRequest(
-                        type: type, status: status?.status, pageSize: limit, pageToken: page,
-                        namespace: scope.namespace, query: filter))
-            }
+            let answer = try await client.call(
+                ListWorkflowsRequest(
+                    type: type, status: status?.status, pageSize: limit, pageToken: page, namespace: scope.namespace,
+                    query: try await filter(client)))
             let waits = await client.waits(of: answer.workflows, in: scope.namespace)
             let failures = await client.failures(of: answer.workflows, in: scope.namespace)
             if options.output == .json {
@@ -52,8 +49,8 @@ extension WorkflowCommands {
             if !answer.nextPageToken.isEmpty { Console.out("more: --page \(answer.nextPageToken)") }
         }
 
-        /// Combines the flags into one list filter. Returns nil if the search has found nothing.
-        private func filter(_ client: ClusterClient) async throws(ClientFailure) -> String? {
+        /// Combines the flags into one list filter.
+        private func filter(_ client: ClusterClient) async throws(ClientFailure) -> String {
             var parts = [query, status?.query ?? ""]
             if stuck { parts.append(try await client.call(GetOverviewRequest(namespace: scope.namespace)).stuckQuery) }
             if let time = since?.milliseconds(by: client.environment.clock) {
@@ -62,15 +59,18 @@ extension WorkflowCommands {
             if let search {
                 let found = try await client.call(SearchWorkflowsRequest(namespace: scope.namespace, text: search))
                 for note in notes(about: found, search) { Console.error(note.escapingControls()) }
-                guard !found.query.isEmpty else { return nil }
-                parts.append(found.query)
+                // The search returns a limited number of ids. A filter finds all that begin with the text.
+                let literal = search.replacing("\\", with: "\\\\").replacing("'", with: "\\'")
+                parts.append("WorkflowId STARTS_WITH '\(literal)'" + (found.query.isEmpty ? "" : " OR \(found.query)"))
             }
             parts.removeAll(where: \.isEmpty)
             return parts.count == 1 ? parts[0] : parts.map { "(\($0))" }.joined(separator: " AND ")
         }
 
         private func notes(about found: SearchWorkflowsResponse, _ text: String) -> [String] {
-            var notes = found.query.isEmpty ? ["Found no workflow id with '\(text)' in namespace \(scope.name)."] : []
+            var notes =
+                found.query.isEmpty && !found.isPartial
+                ? ["Found no workflow id with '\(text)' in namespace \(scope.name)."] : []
             if found.isPartial {
                 notes.append("! The search stopped early, so more ids may match. Give more of the id, or use --query.")
             }

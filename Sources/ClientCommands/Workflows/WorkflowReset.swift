@@ -88,7 +88,7 @@ extension WorkflowCommands {
             }
             if let point = completed ?? scheduled { return point }
             throw ClientFailure("\(target.id) has no workflow task to reset to.").adding(
-                "To start it again: \(shellCommand("workflow start", in: target.scope.name)) --like=\(target.id.shellQuoted)"
+                "To start it again: \(shellCommand("workflow start" + typedConnectionFlags(), in: target.scope.name)) --like=\(target.id.shellQuoted)"
             )
         }
 

@@ -2,15 +2,14 @@
 import { grpcTarget } from "./api.js";
 import { actionButton, command } from "./dialog.js";
 import { h } from "./dom.js";
-import { bytes, count, int, plural, quote, words } from "./format.js";
+import { bytes, count, int, now, plural, quote, words } from "./format.js";
 import { button, copyable, countLink, dotted, empty, link, muted, name, notes, table, verdict, when } from "./parts.js";
 import { failureRow, problemRow } from "./problems.js";
 import { href, isDown, refresh, shared } from "./visit.js";
 
-export { failureRemedy, remedies } from "./problems.js";
-
 /** A longer list is folded, so that it does not push the rest out of sight. */
 const SHOWN_ROW_COUNT = 8;
+const RECENT_FAILURE_MILLISECONDS = 3600000;
 
 /** @type {Record<string, string>} */
 const WAITS = {
@@ -60,16 +59,17 @@ const firstSteps = () => empty("No workflows yet",
   copyable(command("raftoral workflow start", { type: "fibonacci", input: '{"n":10}' })),
   actionButton("Start a workflow", async () => (await import("./start.js")).start(), "primary"));
 
-/** @param {Overview} own */
-function headline(own) {
+/** @param {Overview} own @param {Raftoral.FailureGroup[]} failures */
+function headline(own, failures) {
   const { cluster, stateMilliseconds, summary } = own;
   const { health, verdict: text } = summary ?? own;
   const hasProblems = own.problems || summary?.namespaces?.some((found) => found.problemCount);
-  const hasFailures = summary?.namespaces?.some((found) => int(found.failedCount));
+  const hasOnlyFailures = health === "HEALTH_WELL" && summary?.namespaces?.some((found) => int(found.failedCount));
+  const isSettled = hasOnlyFailures && failures.every((group) => now() - int(group.lastMilliseconds) > RECENT_FAILURE_MILLISECONDS);
   const isAboutCluster = isDown() || (!hasProblems && cluster?.health !== "HEALTH_WELL");
   return [
-    // Failed runs do not change the health, but a green tick above them would mislead.
-    verdict(hasFailures && health === "HEALTH_WELL" ? "HEALTH_WARNING" : health, "h1", isAboutCluster ? cluster?.verdict : text),
+    // Failed runs do not change the health, but a green tick above them would mislead. The warning is grey once they are old.
+    verdict(hasOnlyFailures ? "HEALTH_WARNING" : health, isSettled ? "h1.settled" : "h1", isAboutCluster ? cluster?.verdict : text),
     h("p.lead",
       isAboutCluster ? [stateMilliseconds && ["As of ", when(stateMilliseconds), ": "], text] : link(href("cluster"), cluster?.verdict),
       cluster?.backupMilliseconds && [" Last backup ", when(cluster.backupMilliseconds), "."],
@@ -81,7 +81,7 @@ function headline(own) {
 /** @param {Raftoral.NamespaceSummary} summary */
 const namespaceRow = ({ name: ns, runningCount, stuckCount, failedCount, problemCount }) => ({
   key: ns,
-  cells: [name(ns, href("overview", { ns })), countLink(runningCount, href("workflows", { ns, status: "Running" })),
+  cells: [name(ns, href("overview", { ns })), countLink(runningCount, href("overview", { ns })),
     countLink(stuckCount, href("overview", { ns }), "stuck"), countLink(failedCount, href("overview", { ns }), "failed"),
     countLink(problemCount, href("overview", { ns }), "stuck")],
 });
@@ -134,7 +134,7 @@ export function overview(visit) {
     const namespaces = [...(own.summary?.namespaces ?? [])].sort((a, b) =>
       int(b.stuckCount) - int(a.stuckCount) || int(b.problemCount) - int(a.problemCount) || int(b.failedCount) - int(a.failedCount));
     return [
-      headline(own),
+      headline(own, failures),
       problems.length > 0 && h("ul.problems", { steady: true }, problems.map(problemRow)),
       Boolean(own.omittedProblemCount) &&
         h("p", link(href("workflows", { status: "Stuck" }), plural(own.omittedProblemCount, "more problem"))),

@@ -19,7 +19,7 @@ const SUBJECTS = {
 const webhookButton = (verb, { cause: origin, namespace }, dismisses) => actionButton(`${verb}…`, () => openAction({
   namespace,
   title: `Webhooks to ${origin}`,
-  text: dismisses ? "The failed webhooks will not be sent, and are no longer reported." : "Each failed webhook is sent again, with retries.",
+  text: dismisses ? "The failed webhooks are dropped, and no longer reported." : "Each failed webhook is sent again, with retries.",
   verb,
   command: () => command(`raftoral webhook ${dismisses ? "dismiss" : "resend"}`, { origin, namespace }),
   async perform() {

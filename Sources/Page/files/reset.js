@@ -19,6 +19,9 @@ const BATCH_POINTS = {
   first: "Every step, including those that have completed.",
 };
 
+/** A plan reads the histories of all failed children, which can take long. */
+const planRepair = (/** @type {Requests["PlanRepair"]} */ request) => call("PlanRepair", request, { seconds: 70 });
+
 /** @param {string | undefined} name @param {Int} times */
 const repeated = (name = "", times) => clip(name, 60) + (int(times) > 1 ? ` ×${count(times)}` : "");
 
@@ -82,11 +85,12 @@ function pointChoices({ steps, resetPoints }, chosen) {
 
 /** @param {Subject} subject @param {number} [chosen] the event that ended a workflow task */
 export async function reset(subject, chosen) {
+  /** @type {Requests["RepairRun"]} */
   const target = { namespace: route().namespace, workflowId: subject.run.workflowId, run: subject.run.runId };
   showDialog(() => h("div.planning", h("h2", { id: "dialog-title" }, `Reset ${shortId(subject.run)}`),
     h("p.muted", "Looking for the point to reset to…"), h("div.buttons", button("Close", closeDialog))));
   const placeholder = document.querySelector(".planning");
-  const proposal = await call("PlanRepair", target).catch((error) => ({ obstacle: asCallError(error).message }));
+  const proposal = await planRepair(target).catch((error) => ({ obstacle: asCallError(error).message }));
   // The user may have closed the dialog, or opened another.
   if (placeholder?.closest("dialog[open]")) openReset(subject, target, proposal, chosen);
 }
@@ -96,8 +100,8 @@ function openReset(subject, target, proposal, chosen) {
   const { run, steps, resetPoints, hasFault } = subject;
   // A run with a fault never gets a preselected point that leaves the fault in place: the user reads the obstacle, and chooses.
   const offersRepair = !proposal.obstacle || proposal.needsRepeats || hasFault;
-  const plans = new Lookup(async ({ point, repeats }) => (point !== "repair" ? call("PlanRepair", { ...target, eventId: point })
-    : repeats ? call("PlanRepair", { ...target, allowsRepeats: true }) : proposal));
+  const plans = new Lookup(async ({ point, repeats }) => (point !== "repair" ? planRepair({ ...target, eventId: point })
+    : repeats ? planRepair({ ...target, allowsRepeats: true }) : proposal));
   let isReady = false;
   openAction({
     title: `Reset ${shortId(run)}`,

@@ -77,6 +77,7 @@ extension SimulatedWorkflow {
         registry.register("purchase") { context, input in try await Purchase.run(context, input, effects) }
         registry.register(Purchase.Delivery())
         StallScenario.register(in: &registry)
+        SwiftRepairScenario.register(in: &registry)
     }
 
     /// Three steps, two of them at the same time: a load to measure by.

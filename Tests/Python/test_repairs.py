@@ -106,7 +106,8 @@ FAILURES = {
 @pytest.mark.parametrize("shape", FAILURES)
 def test_a_failed_run_completes_with_each_step_once(shop, shape):
     shop.fail(shape, shape)
-    plan = shop.repair(shape).plan
+    assert bool(shop.plan(shape).obstacle) == (shape == "compensated")
+    plan = shop.repair(shape, allows_repeats=shape == "compensated").plan
     assert (" ".join(step.name for step in plan.repeated_steps), shop.steps(shape)) == FAILURES[shape]
     assert any("not undone" in warning for warning in plan.warnings) == (shape == "compensated")
 

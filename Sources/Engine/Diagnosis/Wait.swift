@@ -50,7 +50,7 @@ package struct Wait: Sendable {
         "is not registered with a worker", "no such function is exported by the workflow bundle",
     ]
 
-    static func cause(ofStall reason: String) -> String {
+    package static func cause(ofStall reason: String) -> String {
         StallCause(reason: reason).map { $0 == .codec ? codec : nonDeterminism } ?? ""
     }
 

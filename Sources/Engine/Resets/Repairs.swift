@@ -5,6 +5,7 @@ import RaftoralTemporalMessages
 extension Repair {
     /// The plan of the repair holds only as long as the workflow has done nothing more.
     func requireUnchanged(_ base: Execution, newest: Execution?) throws(ExecutionRejection) {
+        if base.isRunning, base.state.function?.stalled.isEmpty == true { throw .outdated }
         guard newest === base, base.workflowTask.previousStartedEventID == previousStartedEventID else {
             throw .outdated
         }

@@ -48,7 +48,7 @@ struct ResetPoint {
 extension ResetPart {
     /// Whether an ordinary reset to this event is possible at the current protocol level.
     package func hasPoint(before eventID: Int64) -> Bool {
-        ResetPoint(before: eventID, of: run, allowsPending: true) != nil
+        ResetPoint(before: eventID, of: run, allowsPending: true) != nil || run.swift.hasResetPoint(before: eventID)
     }
 }
 

@@ -25,6 +25,11 @@ struct Resets {
         let finishID = min(request.workflowTaskFinishEventID, base.history.nextEventID)
         try repair(in: reset)?.requireUnchanged(base, newest: newest)
         guard let point = point(of: reset, in: base) else {
+            if base.isSwiftWorkflow, engine.rules.hasRepairs {
+                throw .invalid(
+                    "Swift workflow '\(workflowID)' cannot be reset to event \(request.workflowTaskFinishEventID): name the event of a step or a wait, in a run that has not continued as new"
+                )
+            }
             throw .invalid(
                 "event \(request.workflowTaskFinishEventID) of run \(base.state.runID) does not end a workflow task: name the id of a WorkflowTaskCompleted event"
             )
@@ -62,13 +67,15 @@ struct Resets {
         }
         let run = engine.insert(restored, change)
         run.history = base.history.prefix(through: finishID - 1)
+        run.swift.followHistory()
         ExternalPayloads(run: run).count(inheritedFrom: base)
         run.state.limitsBox = base.state.limitsBox
         run.state.hasCorrectedChain = base.state.hasCorrectedChain
         engine.scheduler?.didResume(run, at: change.now)
         return engine.update(run, &change) { run, change in
-            run.reset.failTask(at: point, of: base, request.reason, change)
+            if !run.isSwiftWorkflow { run.reset.failTask(at: point, of: base, request.reason, change) }
             reapplyEvents(of: chain, from: finishID, to: run, reset, change)
+            if run.isSwiftWorkflow { run.swift.cancelWaitTimers(change) }
             for (event, links) in optionEvents { run.append(event, change, links: links) }
             run.updates.inherit(admitted, engine.rules)
             adopt(children, for: run, &change)
@@ -81,8 +88,10 @@ struct Resets {
 
     private func point(of reset: ExecutionCommand.Reset, in base: Execution) -> ResetPoint? {
         let eventID = reset.request.workflowTaskFinishEventID
+        let needsNoTask =
+            repair(in: reset) != nil || engine.rules.hasRepairs && base.swift.hasResetPoint(before: eventID)
         return ResetPoint(before: eventID, of: base, allowsPending: engine.rules.resetsToPendingTasks)
-            ?? (repair(in: reset) == nil ? nil : ResetPoint(insertedAt: eventID, of: base))
+            ?? (needsNoTask ? ResetPoint(insertedAt: eventID, of: base) : nil)
     }
 
     private func reapplyEvents(
@@ -91,12 +100,14 @@ struct Resets {
     ) {
         let (request, base) = (reset.request, chain[0])
         let retried = repair(in: reset).map { Set($0.retriedEventIDs) }
+        let kept = Set(repair(in: reset)?.keptEventIDs ?? [])
         var startedIDs: [Int64: Int64] = [:]
         for later in chain {
             for id in (later === base ? finishID : 1)..<later.history.nextEventID {
                 guard let event = later.history.event(id), let attributes = event.attributes else { continue }
                 if let retried, later === base {
                     if attributes.isOutcome(ofAny: retried) { continue }
+                    if kept.contains(id) { run.append(attributes, change) }
                     run.activities.reapply(outcome: event, &startedIDs, change)
                 }
                 if later === base { run.reset.reapply(answer: attributes, change) }
@@ -242,6 +253,7 @@ package struct ResetPart: RunPart {
             parent: run.state.parent,
             root: run.state.root, lastCompletionResult: run.state.lastCompletionResult,
             resetRequestID: reset.request.requestID, executionMilliseconds: change.now)
+        restored.function = run.state.function?.successor
         if change.rules.resetsKeepRequests { run.signals.passInheritedIDs(toReset: &restored) }
         for id in 1..<finishID { if let event = run.history.event(id) { restored.replay(event, now: change.now) } }
         restored.resetPoints = points.filter {
@@ -312,6 +324,8 @@ package struct ResetPart: RunPart {
             run.signals.remember(signal.requestID, change)
             run.append(input, change, links: links)
             return
+        case .workflowExecutionUpdateAcceptedEventAttributes where run.isSwiftWorkflow:
+            return run.swift.reapply(update: input, change)
         case .workflowExecutionUpdateAcceptedEventAttributes(let accepted): bytes = accepted.acceptedRequest
         case .workflowExecutionUpdateAdmittedEventAttributes(let admitted): bytes = admitted.request
         default: return

@@ -43,7 +43,7 @@ struct OverviewQuery: Sendable {
             whole = try WaitSurvey(of: summarized.keys.ordered(), survey.pollers, group: group, survey.database)
             report = try whole.report(summarized, schedules: schedules, ofNamespaces: findings)
         }
-        report.overview.add(failedCount: failures.counts.values.reduce(0, +))
+        failures.addCount(of: Set(summarized.values), to: &report.overview)
         let problems = report.findings.map(\.problem) + report.overview.problems.filter { $0.reason == .callbackFails }
         overview.summary = OverallSummary(
             health: report.overview.health, verdict: report.overview.verdict,

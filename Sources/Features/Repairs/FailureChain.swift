@@ -60,7 +60,7 @@ struct FailureChain {
         let words = message.firstLine.split(separator: " ").filter { word in
             var rest = word
             if closingQuote == nil, word.first == "'" || word.first == "\"" { closingQuote = rest.popFirst() }
-            guard let quote = closingQuote else { return !word.contains { $0.isNumber || $0 == "@" } }
+            guard let quote = closingQuote else { return !word.contains { $0.isASCII && $0.isNumber || $0 == "@" } }
             if rest.contains(quote) { closingQuote = nil }
             return false
         }

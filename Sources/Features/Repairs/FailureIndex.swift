@@ -57,6 +57,7 @@ private struct RunEnding {
             let chain = FailureChain(end.failure)
             (failure.cause, failure.failureMessage) = (chain.cause, chain.message.firstLine)
             (detail, pattern, nextRunID) = (chain.cause, chain.pattern, end.newExecutionRunID)
+            if state.function != nil { failure.step = failure.failureMessage.text(after: "step \"", upTo: "\"") ?? "" }
             guard let step = chain.step else { break }
             failure.step = step.name.shortened(to: 100)
             title =
@@ -69,7 +70,9 @@ private struct RunEnding {
         }
         failure.summary = title + Explanation.detail(detail, failure.failureMessage)
         var hash = StableHash()
-        for text in [state.request.workflowType.name, title, pattern] {
+        for text in [
+            state.request.workflowType.name, title, failure.step.filter { !("0"..."9").contains($0) }, pattern,
+        ] {
             hash.add(text)
             hash.add(0)
         }

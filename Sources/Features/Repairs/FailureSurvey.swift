@@ -93,15 +93,16 @@ struct FailureSurvey {
         }
         overview.failures = overview.failures.ordered { $0.lastMilliseconds > $1.lastMilliseconds }
         overview.omittedFailureCount = UInt32(own.count - overview.failures.count)
-        overview.add(failedCount: own.reduce(0) { $0 + $1.report.count })
+        addCount(of: names, to: &overview)
     }
-}
 
-extension GetOverviewResponse {
     /// Single failures are normal in many applications, so only a jump changes the health. Its sentence then stands for this one.
-    mutating func add(failedCount count: UInt64) {
-        failedCount = count
-        guard count > 0, !problems.contains(where: { $0.reason == .runsFail }) else { return }
-        verdict += count == 1 ? " 1 workflow has failed." : " \(count) workflows have failed."
+    func addCount(of names: Set<String>, to overview: inout GetOverviewResponse) {
+        let own = groups.map(\.report).filter { names.contains($0.namespace) }
+        let count: UInt64 = own.reduce(0) { $0 + $1.count }
+        overview.failedCount = count
+        guard count > 0, !overview.problems.contains(where: { $0.reason == .runsFail }) else { return }
+        let number = own.contains(where: \.isEstimate) ? "About \(count)" : "\(count)"
+        overview.verdict += count == 1 ? " 1 workflow has failed." : " \(number) workflows have failed."
     }
 }

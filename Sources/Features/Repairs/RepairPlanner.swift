@@ -60,9 +60,11 @@ struct RepairPlanner {
     private mutating func describe(_ plan: inout RepairPlan, _ run: Execution, eventID: Int64) throws {
         let whole = try read(run)
         guard whole.reset.hasPoint(before: eventID) else {
-            throw RepairObstacle("Event \(eventID) does not end a workflow task. Choose a WorkflowTaskCompleted event.")
+            throw RepairObstacle(
+                "Event \(eventID) is not a reset point. Choose a WorkflowTaskCompleted event, or a step of a Swift workflow."
+            )
         }
-        let steps = RunSteps(whole.history)
+        let steps = RunSteps(of: whole)
         let retried = Set(steps.open(at: eventID).filter { $0.kind == .activity }.map(\.eventID))
         plan.describe(
             RepairPoint(eventID: eventID, faultID: 0, summary: "Continue from event \(eventID).", retried: retried),
@@ -86,15 +88,12 @@ struct RepairPlanner {
                 "The parent workflow does not get the new result. If it has failed too, retry the parent instead."
             ])
         }
-        let earlier = steps.begun(from: point.eventID, before: point.faultID)
-        if let step = earlier.first(where: { $0.outcome != .failed && !point.retried.contains($0.eventID) }) {
-            try requireRepeats(&repair, "The \(step.title) began before the fault, and would run again.")
-        }
+        for risk in point.risks(steps) { try requireRepeats(&repair, risk) }
         var reset = ExecutionCommand.Reset(request: request)
         (reset.request.workflowExecution, reset.request.workflowTaskFinishEventID) = (run.execution, point.eventID)
         reset.repair = Repair(
             previousStartedEventID: run.workflowTask.previousStartedEventID,
-            retriedEventIDs: point.retried.filter { $0 < point.eventID }.ordered())
+            retriedEventIDs: point.retried.filter { $0 < point.eventID }.ordered(), keptEventIDs: point.kept.ordered())
         repair.resets.append(reset)
     }
 
@@ -106,8 +105,11 @@ struct RepairPlanner {
 
     /// The history is released before those of the children are read.
     private mutating func findPoint(of run: Execution) throws -> (RepairPoint, RunSteps) {
-        let history = try read(run).history
-        let steps = RunSteps(history)
+        let whole = try read(run)
+        let (history, steps) = (whole.history, RunSteps(of: whole))
+        if let stall = run.state.function?.stalled {
+            return (try RepairPoint.find(inSwift: history, steps, stall: stall), steps)
+        }
         return (try RepairPoint.find(in: history, steps, replayError: run.trouble.replayError), steps)
     }
 
@@ -121,7 +123,7 @@ struct RepairPlanner {
                 repair.resets += own.resets
                 repair.plan.include(own.plan)
             } else if own.plan.needsRepeats || runCount > Self.repairedRunCountMax {
-                repair.plan.needsRepeats = own.plan.needsRepeats
+                repair.plan.include(own.plan)
                 throw RepairObstacle("In \(step.title): \(own.plan.obstacle)")
             } else if step.eventID == point.failedStep?.eventID {
                 repair = PlannedRepair(plan: RepairPlan(workflowID: repair.plan.workflowID, runID: repair.plan.runID))
@@ -149,10 +151,6 @@ struct RepairPlanner {
     }
 
     private mutating func read(_ run: Execution) throws -> Execution {
-        guard !run.isSwiftWorkflow else {
-            throw RepairObstacle(
-                "A Swift workflow cannot be reset. Start it again with 'raftoral workflow start --like ID'.")
-        }
         guard let whole = try reader.run(run.id.index) else { throw RepairObstacle("The run has been deleted.") }
         byteCount += whole.history.byteCount
         return whole

@@ -1,6 +1,25 @@
 import RaftoralEngine
 import RaftoralMessages
 
+extension RepairPoint {
+    func drops(_ step: RunStep) -> Bool { step.eventID >= eventID && !kept.contains(step.eventID) }
+
+    /// What the operator has to allow explicitly.
+    func risks(_ steps: RunSteps) -> [String] {
+        let dropped = steps.all.filter { drops($0) && $0.outcome != .failed && !retried.contains($0.eventID) }
+        var risks: [String] = []
+        if let step = dropped.first(where: { $0.eventID < faultID }) {
+            risks.append("The \(step.title) began before the fault, and would run again.")
+        }
+        if failedStep != nil, let step = dropped.first(where: { $0.eventID > faultID }) {
+            risks.append(
+                "The \(step.title) ran after the failure, perhaps to compensate for earlier steps. It is not undone, and may run again."
+            )
+        }
+        return risks
+    }
+}
+
 // What a plan tells the operator.
 extension RepairPlan {
     /// Names of steps that the plan of a repair lists.
@@ -12,7 +31,7 @@ extension RepairPlan {
         (summary, eventID, faultEventID) = (point.summary, point.eventID, point.faultID)
         for step in steps.all {
             let isRetried = point.retried.contains(step.eventID) && step.child == nil
-            if step.eventID >= eventID || isRetried || step.kind == .activity && step.endID == .max {
+            if point.drops(step) || isRetried || step.kind == .activity && step.endID == .max {
                 add(
                     RepeatedStep(
                         kind: step.kind.rawValue, name: step.name.shortened(to: 100), outcome: step.outcome.rawValue,
@@ -22,12 +41,11 @@ extension RepairPlan {
             }
         }
         let dropped = steps.begun(from: eventID)
-        if point.failedStep != nil,
-            let step = dropped.first(where: { $0.outcome == .completed && $0.eventID > point.faultID })
+        if steps.all.contains(where: { $0.kind == .activity && $0.endID == .max })
+            || point.failedStep?.failure?.cause.hasSuffix(Wait.timeout) == true
         {
             add(warnings: [
-                "Steps such as \(step.title) completed after the failure. They are not undone, and run again if the code reaches them. "
-                    + "If they compensated for earlier steps, start the workflow again instead."
+                "A step that timed out or was unfinished may have taken effect already. It runs again, whatever its retry policy."
             ])
         }
         if let step = dropped.first(where: { $0.child != nil && $0.endID == .max }) {

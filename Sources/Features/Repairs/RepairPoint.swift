@@ -3,6 +3,10 @@ import RaftoralTemporalMessages
 
 /// Why a run cannot be repaired, and what to do.
 struct RepairObstacle: Error {
+    static let unknownEvent = Self(
+        "The non-determinism error does not identify an event. Deploy the previous code, or choose the event to reset to."
+    )
+
     let text: String
 
     init(_ text: String) { self.text = text }
@@ -16,6 +20,8 @@ struct RepairPoint {
     var summary: String
     /// The first events of the steps that get another try.
     var retried: Set<Int64> = []
+    /// The checkpoints of a Swift run that stay although they come after the point.
+    var kept: Set<Int64> = []
     var failedStep: RunStep?
     var warnings: [String] = []
 
@@ -34,7 +40,8 @@ struct RepairPoint {
             )
         default:
             guard let replayError else {
-                throw RepairObstacle("The run has not failed, so there is no failed step to retry.")
+                throw RepairObstacle(
+                    "The run has not failed, so there is no failed step to retry. To reset it anyway, choose an event.")
             }
             // The state has only the start of a long message.
             let whole = steps.replayError.flatMap { $0.hasPrefix(String(replayError.dropLast())) ? $0 : nil }
@@ -44,7 +51,8 @@ struct RepairPoint {
 
     private static func before(_ step: RunStep, _ steps: RunSteps) -> Self {
         // Parallel steps that failed just before in the same way would fail the workflow again.
-        let lastBegun = steps.all.last { $0.eventID < step.endID }?.eventID ?? 0
+        let lastTimer = steps.timers.last { $0.eventID < step.endID }?.eventID ?? 0
+        let lastBegun = max(lastTimer, steps.all.last { $0.eventID < step.endID }?.eventID ?? 0)
         let pattern = step.failure?.pattern
         let alike = steps.all.filter { $0.outcome == .failed && $0.endID > lastBegun && $0.failure?.pattern == pattern }
         let cut = alike.map(\.outcomeID).filter { $0 > lastBegun }.reduce(step.outcomeID, min)
@@ -59,10 +67,12 @@ struct RepairPoint {
         }
         // If the workflow code begins the step again, a fix of its arguments or options takes effect.
         let between = steps.begun(from: step.taskID, before: step.endID)
-        if between.allSatisfy({ point.retried.contains($0.eventID) && $0.child == nil }) {
+        if lastTimer < step.taskID, between.allSatisfy({ point.retried.contains($0.eventID) && $0.child == nil }) {
             point.eventID = step.taskID
         } else if step.child == nil, step.kind != .localActivity {
-            point.warnings = ["The failed step keeps its arguments and options, because other steps ran in parallel."]
+            point.warnings = [
+                "The failed step keeps its arguments and options, because other steps or timers ran in parallel."
+            ]
         }
         return point
     }
@@ -70,7 +80,7 @@ struct RepairPoint {
     private static func beforeFailedCode(endID: Int64, _ steps: RunSteps) -> Self {
         var point = Self(
             eventID: steps.point(before: endID), faultID: endID,
-            summary: "Retry the last workflow task, in which the workflow code failed.",
+            summary: "Retry from where the workflow code failed.",
             warnings: ["The workflow fails again unless its code has been fixed."])
         if let step = steps.all.last(where: { $0.outcome == .failed }) {
             point.warnings.append(
@@ -86,9 +96,7 @@ struct RepairPoint {
         guard let id = named.max().map({ history[$0]?.eventType == .workflowTaskStarted ? $0 + 1 : $0 }),
             let firstTask = steps.taskIDs.first, id >= firstTask
         else {
-            throw RepairObstacle(
-                "The non-determinism error does not identify an event. Deploy the previous code, or choose the event to reset to."
-            )
+            throw RepairObstacle.unknownEvent
         }
         let what = steps[id].map { " (\($0.title))" } ?? ""
         var point = Self(

@@ -1,11 +1,12 @@
 import RaftoralBase
 import RaftoralEngine
+import RaftoralModel
 import RaftoralTemporalMessages
 
 /// Something that a workflow has done to the world outside it.
 struct RunStep {
     enum Kind: String {
-        case activity, signal, cancellation
+        case step, activity, signal, cancellation
         case localActivity = "local activity"
         case child = "child workflow"
         case operation = "Nexus operation"
@@ -18,7 +19,7 @@ struct RunStep {
     /// The id of an activity or a child, or the service of a Nexus operation.
     let key: String
     let eventID: Int64
-    /// The `WorkflowTaskCompleted` event of the task that began it.
+    /// The `WorkflowTaskCompleted` event of the task that began it. In a Swift run, its own event.
     let taskID: Int64
     var startedID: Int64?
     var cancelRequestID = Int64.max
@@ -47,12 +48,15 @@ struct RunSteps {
     private(set) var replayError: String?
     /// The local activities are those of an SDK that is built on Temporal's core, such as Python's or TypeScript's.
     private(set) var hasCoreMarkers = false
+    /// Only a Swift run has them.
+    private(set) var checkpoints: [(position: UInt32, eventID: Int64, hasResult: Bool)] = []
     private var indexes: [Int64: Int] = [:]
 
     /// Precondition: the history is whole.
-    init(_ history: EventLog) {
-        for id in stride(from: 1, through: history.count, by: 1) {
-            guard let event = history[id] else { continue }
+    init(of run: Execution) {
+        for id in stride(from: 1, through: run.history.count, by: 1) {
+            guard let whole = run.history.event(id), let event = whole.attributes else { continue }
+            if run.isSwiftWorkflow, let record = whole.checkpoint { read(checkpoint: record, id) }
             readBeginning(event, id)
             readProgress(event, id)
         }
@@ -65,6 +69,14 @@ struct RunSteps {
     }
 
     func open(at eventID: Int64) -> [RunStep] { all.filter { $0.eventID < eventID && $0.endID >= eventID } }
+
+    private mutating func read(checkpoint record: HistoryEvent, _ id: Int64) {
+        let hasFailed = !record.failure.isEmpty
+        checkpoints.append((record.position, id, !hasFailed && !record.isPending && record.kind != .answer))
+        guard record.kind == .step else { return }
+        add(.step, record.key, "", id)
+        end(id, hasFailed ? .failed : .completed, id, Temporal.Failure(message: record.failure).encoded())
+    }
 
     private mutating func readBeginning(_ event: EventAttributes, _ id: Int64) {
         switch event {
@@ -138,7 +150,7 @@ struct RunSteps {
 
     private mutating func add(_ kind: RunStep.Kind, _ name: String, _ key: String, _ id: Int64) {
         indexes[id] = all.count
-        all.append(RunStep(kind: kind, name: name, key: key, eventID: id, taskID: taskIDs.last ?? 0))
+        all.append(RunStep(kind: kind, name: name, key: key, eventID: id, taskID: taskIDs.last ?? id))
     }
 
     private mutating func change(_ eventID: Int64, _ body: (inout RunStep) -> Void) {

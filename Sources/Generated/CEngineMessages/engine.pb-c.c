@@ -8314,7 +8314,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[3] =
 {
   {
     "previous_started_event_id",
@@ -8340,15 +8340,28 @@ static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptor
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "kept_event_ids",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_INT64,
+    offsetof(Raftoral__Engine__Repair, n_kept_event_ids),
+    offsetof(Raftoral__Engine__Repair, kept_event_ids),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
+  2,   /* field[2] = kept_event_ids */
   0,   /* field[0] = previous_started_event_id */
   1,   /* field[1] = retried_event_ids */
 };
 static const ProtobufCIntRange raftoral__engine__repair__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
 {
@@ -8358,7 +8371,7 @@ const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
   "Raftoral__Engine__Repair",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Repair),
-  2,
+  3,
   raftoral__engine__repair__field_descriptors,
   raftoral__engine__repair__field_indices_by_name,
   1,  raftoral__engine__repair__number_ranges,

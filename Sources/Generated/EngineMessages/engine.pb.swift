@@ -2159,10 +2159,13 @@ public struct Repair: ComparedByEncoding {
     public var previousStartedEventID: Int64
     /// That began the steps whose outcomes are dropped.
     public var retriedEventIDs: [Int64]
+    /// Of a Swift run: checkpoints after the point whose steps began before it.
+    public var keptEventIDs: [Int64]
 
-    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = []) {
+    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = []) {
         self.previousStartedEventID = previousStartedEventID
         self.retriedEventIDs = retriedEventIDs
+        self.keptEventIDs = keptEventIDs
     }
 }
 
@@ -2182,10 +2185,12 @@ extension Repair: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             previousStartedEventID: raw.pointee.previous_started_event_id,
-            retriedEventIDs: FieldReader.numbers(raw.pointee.n_retried_event_ids, raw.pointee.retried_event_ids))
+            retriedEventIDs: FieldReader.numbers(raw.pointee.n_retried_event_ids, raw.pointee.retried_event_ids),
+            keptEventIDs: FieldReader.numbers(raw.pointee.n_kept_event_ids, raw.pointee.kept_event_ids))
     }
 
     public func write(to writer: inout FieldWriter) {
+        if !self.keptEventIDs.isEmpty { let mark = writer.count; for element in self.keptEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(3, since: mark) }
         if !self.retriedEventIDs.isEmpty { let mark = writer.count; for element in self.retriedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(2, since: mark) }
         if self.previousStartedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.previousStartedEventID)) }
     }

@@ -803,7 +803,7 @@ public struct RepairPlan: WireMessage {
     public var keptStepCount: UInt64
     /// A sentence or two each.
     public var warnings: [String]
-    /// Steps before the fault would run again: an obstacle without `allows_repeats`.
+    /// Steps before the fault would run again, or some completed after it: an obstacle without `allows_repeats`.
     public var needsRepeats: Bool
 
     public init(workflowID: String = "", runID: String = "", obstacle: String = "", summary: String = "", eventID: Int64 = 0, faultEventID: Int64 = 0, repeatedSteps: [RepeatedStep] = [], keptStepCount: UInt64 = 0, warnings: [String] = [], needsRepeats: Bool = false) {
@@ -862,7 +862,7 @@ extension RepairPlan: ProtobufMessage {
 }
 
 public struct RepeatedStep: WireMessage {
-    /// Activity, local activity, child workflow, Nexus operation, signal, cancellation.
+    /// Step (of Swift), activity, local activity, child workflow, Nexus operation, signal, cancellation.
     public var kind: String
     public var name: String
     /// In the old run: failed, completed, unfinished.

@@ -76,6 +76,8 @@ public enum ScenarioKind: Sendable {
     case move
     /// Batch jobs and a call repair failed workflows.
     case repair
+    /// A batch job and a call repair a failed Swift workflow.
+    case swiftRepair
 
     public static let ordinary: [ScenarioKind] = [
         .nexus,
@@ -84,7 +86,7 @@ public enum ScenarioKind: Sendable {
         .queries, .signals, .updates, .polls, .stickyQueue, .rate, .versions, .retention, .limits, .batch, .priorities,
         .schedule, .urls, .coldStorage,
         .children, .cancellation, .attributes, .cron, .reset, .withStart, .controls, .standaloneEnds, .registry,
-        .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas, .move, .repair,
+        .overlap, .jobs, .stall, .stoppedJob, .completion, .quotas, .move, .repair, .swiftRepair,
     ]
 
     fileprivate func make(_ client: ScenarioClient) -> any Scenario {
@@ -122,6 +124,7 @@ public enum ScenarioKind: Sendable {
         case .stoppedJob: Script(client, rule: StoppedJobScenario.rule, write: StoppedJobScenario.write)
         case .completion: Script(client, rule: CompletionScenario.rule, write: CompletionScenario.write)
         case .move: Script(client, rule: MoveScenario.rule, write: MoveScenario.write)
+        case .swiftRepair: Script(client, rule: SwiftRepairScenario.rule, write: SwiftRepairScenario.write)
         case .repair: Script(client, rule: RepairScenario.rule, write: RepairScenario.write)
         case .quotas: Script(client, rule: QuotaScenario.rule, write: QuotaScenario.write)
         }

@@ -1,4 +1,3 @@
-import RaftoralEngine
 import RaftoralMessages
 import RaftoralRuntime
 import RaftoralTemporalMessages
@@ -23,11 +22,7 @@ enum StallScenario {
     }
 
     static func write(_ script: Script) {
-        var request = script.client.startRequest(script.name, queue: Execution.functionQueue)
-        request.workflowType = .init(name: "unreadable")
-        let input = Temporal.Payload(metadata: ["encoding": Array("json/plain".utf8)], data: Array("0".utf8))
-        request.input = Temporal.Payloads(payloads: [input]).encoded()
-        script.call(request)
+        script.startSwiftWorkflow("unreadable")
         script.wait(for: "the stall", asking: DescribeWorkflowRequest(workflowID: script.name)) {
             !$0.summary.stalled.isEmpty
         }

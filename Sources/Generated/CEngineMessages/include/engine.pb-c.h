@@ -1458,10 +1458,15 @@ struct  Raftoral__Engine__Repair
    */
   size_t n_retried_event_ids;
   int64_t *retried_event_ids;
+  /*
+   * of a Swift run: checkpoints after the point whose steps began before it
+   */
+  size_t n_kept_event_ids;
+  int64_t *kept_event_ids;
 };
 #define RAFTORAL__ENGINE__REPAIR__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__repair__descriptor) \
-    , 0, 0,NULL }
+    , 0, 0,NULL, 0,NULL }
 
 
 /*

@@ -550,7 +550,7 @@ struct  Raftoral__RepairPlan
   size_t n_warnings;
   char **warnings;
   /*
-   * steps before the fault would run again: an obstacle without `allows_repeats`
+   * steps before the fault would run again, or some completed after it: an obstacle without `allows_repeats`
    */
   protobuf_c_boolean needs_repeats;
 };
@@ -563,7 +563,7 @@ struct  Raftoral__RepeatedStep
 {
   ProtobufCMessage base;
   /*
-   * activity, local activity, child workflow, Nexus operation, signal, cancellation
+   * step (of Swift), activity, local activity, child workflow, Nexus operation, signal, cancellation
    */
   char *kind;
   char *name;

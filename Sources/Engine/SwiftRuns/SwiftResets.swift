@@ -1,0 +1,23 @@
+import RaftoralEngineMessages
+import RaftoralModel
+import RaftoralTemporalMessages
+
+// A Swift run has no workflow tasks. Its reset keeps the events before a checkpoint, and the owner replays them.
+extension SwiftPart {
+    /// Whether an ordinary reset may drop this event and all later ones. A run that has continued as new has passed its unread
+    /// signals on, so they would arrive twice.
+    func hasResetPoint(before eventID: Int64) -> Bool {
+        run.isSwiftWorkflow && !hasContinued && run.history.event(eventID)?.checkpoint != nil
+    }
+
+    /// A Swift workflow accepts each update at once.
+    func reapply(update event: EventAttributes, _ change: borrowing Change) {
+        let eventID = run.append(event, change)
+        run.state.replayUpdates(event, id: eventID)
+    }
+}
+
+extension Temporal.HistoryEvent {
+    /// What a Swift workflow has recorded, or has begun to wait for, with this event.
+    package var checkpoint: RaftoralModel.HistoryEvent? { RaftoralModel.HistoryEvent(self) }
+}

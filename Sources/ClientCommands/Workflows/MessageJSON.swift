@@ -78,7 +78,7 @@ func readableJSON(_ json: ArraySlice<UInt8>) -> String {
             text += rest.prefix(count)
             rest = rest.dropFirst(count)
         } else {
-            var reader = JSONReader(ArraySlice(Array("\"".utf8) + escapes + Array("\"".utf8)))
+            var reader = JSONReader([UInt8(ascii: "\"")] + Array(escapes) + [UInt8(ascii: "\"")])
             text += (try? reader.string()) ?? Array(escapes)
             rest = tail
         }

@@ -93,7 +93,7 @@ struct RepairPoint {
     private static func before(error: String, _ history: EventLog, _ steps: RunSteps) throws(RepairObstacle) -> Self {
         let named = ReplayError.events(namedBy: error, in: steps).filter { $0 > 1 && $0 <= history.count }
         // Java's SDK names the start of the task in which the code went another way.
-        guard let id = named.max().map({ history[$0]?.eventType == .workflowTaskStarted ? $0 + 1 : $0 }),
+        guard let id = named.max().map({ history.event($0)?.eventType == .workflowTaskStarted ? $0 + 1 : $0 }),
             let firstTask = steps.taskIDs.first, id >= firstTask
         else {
             throw RepairObstacle.unknownEvent

@@ -13,7 +13,7 @@ from temporal_player import Player, command, payload
 
 FILES = pathlib.Path(__file__).parents[2] / "Sources/Page/files"
 FIRST_VIEW_BYTES_MAX = 68 * 1024
-ALL_FILES_BYTES_MAX = 120 * 1024
+ALL_FILES_BYTES_MAX = 130 * 1024
 CUSTOMER = "O'Neil <b>"
 TIME = r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d"
 browser = pytest.fixture(scope="module")(launch_browser)

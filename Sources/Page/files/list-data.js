@@ -88,11 +88,12 @@ export class RunList {
       refresh();
     }
     const request = { query: this.query, pageSize: PAGE_SIZE, nextPageToken: this.pages.token };
-    const { executions: listed = [], nextPageToken = "" } = await visit.call("ListWorkflowExecutions", request, 70);
+    const page = await visit.call("ListWorkflowExecutions", request, 70);
+    const listed = page.executions ?? [];
     const shown = asked === this.shownVersion && this.rows?.length ? this.rows : listed;
     const { rows, waits } = await updated(visit, shown, listed);
     if (asked !== this.version) return;
-    if (shown === listed) this.pages.next = nextPageToken;
+    if (shown === listed) this.pages.next = page.nextPageToken ?? "";
     const shownIds = new Set(shown.map(runId));
     this.newCount = this.pages.token ? 0 : listed.filter((run) => !shownIds.has(runId(run))).length;
     [this.rows, this.waits, this.shownVersion] = [rows, waits, asked];

@@ -42,7 +42,7 @@ export async function* hints(visit, { text, textFilter, isSearch, status, range 
   const q = `ActivityId STARTS_WITH ${quote(text)}`;
   const activities = await visit.call("ListActivityExecutions", { query: q, pageSize: 1 }).catch(() => undefined);
   if (activities?.executions) yield link(href("activities", { q }), "Show the standalone activities with this id");
-  const { namespaces = [] } = shared.overview ?? await visit.call("GetOverview");
+  const namespaces = (shared.overview ?? await visit.call("GetOverview")).namespaces ?? [];
   const others = namespaces.filter((name) => name !== visit.namespace);
   for (const ns of others.slice(0, SEARCHED_NAMESPACE_COUNT_MAX)) {
     // Another namespace that refuses calls is no error of this list.

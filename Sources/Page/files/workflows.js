@@ -27,7 +27,7 @@ let loadingJobs;
 
 /** @param {RunList} list */
 function selection(list) {
-  loadingJobs ??= import("./bulk.js").then((module) => (jobs = module)).then(shared.draw, shared.report);
+  if (!loadingJobs) loadingJobs = import("./bulk.js").then((module) => (jobs = module)).then(shared.draw, shared.report);
   const total = list.countOf(list.status);
   const query = () => (list.isAllSelected ? list.query : runsFilter([...list.selected]));
   return h("div.selection",

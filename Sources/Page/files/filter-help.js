@@ -69,6 +69,6 @@ export function showFilterHelp(filter, custom) {
     h("p", h("strong", "Examples")),
     facts(Object.fromEntries(Object.entries(EXAMPLES).map(([title, q]) => [title, link(listHref({ q }), h("code", q))]))),
     h("p.muted", "Join conditions with AND, OR, NOT and parentheses. Put text and times in quotes. Names and values are case-sensitive. ",
-      "The same filters work in ", h("code", "raftoral workflow list --query"), "."),
+      "The same filters work in ", h("code.item", "raftoral workflow list --query"), "."),
     h("div.buttons", button("Close", closeDialog), h("button.primary", "Apply filter"))));
 }

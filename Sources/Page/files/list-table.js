@@ -38,7 +38,7 @@ function waitCell(wait) {
 /** @param {RunInfo} run @param {Raftoral.RunFailure | undefined} failure */
 const failureCell = ({ status }, failure) => failure && h("span.lines",
   { class: failure.resetRunId || status === "WORKFLOW_EXECUTION_STATUS_TERMINATED" ? "muted" : "failed", title: failure.summary },
-  failure.resetRunId && "Was reset. ", failure.summary);
+  failure.resetRunId && "Was reset. ", failure.summary?.replace(/^The workflow failed: /, ""));
 
 /** @param {RunInfo} run */
 const endCell = ({ startTime, closeTime }) => closeTime && h("span.stamp",

@@ -3,7 +3,7 @@ import { Code } from "./api.js";
 import { actionButton } from "./dialog.js";
 import { h } from "./dom.js";
 import { count, words } from "./format.js";
-import { PAGE_SIZE, prefixFilter, RunList, runsFilter } from "./list-data.js";
+import { PAGE_SIZE, prefixFilter, runId, RunList, runsFilter } from "./list-data.js";
 import { columnsMenu, listHref, rangeMenu, rangeMistake, submitted, viewsMenu } from "./list-options.js";
 import { BUILT_IN_COLUMNS, runTable } from "./list-table.js";
 import { button, dotted, empty, explanation, heading, link, muted } from "./parts.js";
@@ -30,11 +30,13 @@ function selection(list) {
   if (!loadingJobs) loadingJobs = import("./bulk.js").then((module) => (jobs = module)).then(shared.draw, shared.report);
   const total = list.countOf(list.status);
   const query = () => (list.isAllSelected ? list.query : runsFilter([...list.selected]));
+  const haveEnded = list.isAllSelected ? !["", "Stuck", "Running", "Paused"].includes(list.status)
+    : list.rows?.every((run) => run.closeTime || !list.selected.has(runId(run)));
   return h("div.selection",
     h("strong", `${count(list.isAllSelected ? total : list.selected.size)} selected`),
     !list.isAllSelected && total > list.selected.size &&
       button(`Select all ${count(total)}`, () => (list.isAllSelected = true), { class: "plain" }),
-    h("div.buttons", jobs?.BULK_VERBS.map((verb) =>
+    h("div.buttons", jobs?.BULK_VERBS.map((verb) => (!haveEnded || verb === "Reset") &&
       actionButton(verb, () => jobs?.bulk(verb, query()), jobs?.isFinal(verb) ? "danger" : ""))));
 }
 
@@ -71,7 +73,7 @@ function attributeTypes(rows, registered) {
 /** @param {RunList} list */
 const otherMatches = ({ found, rows }) => found?.otherQueries &&
   h("p.matches", muted(rows?.length ? "Also try: " : "Did you mean: "),
-    dotted(...found.otherQueries.map((q) => link(listHref({ q }), h("code", q)))));
+    dotted(...found.otherQueries.map((q) => link(listHref({ q }), h("code", q.replace(/^`(\w+)`/, "$1"))))));
 
 /** @param {RunList} list @param {Child[]} hints */
 const nothing = (list, hints) => (list.query ? empty("No workflow matches",
@@ -135,7 +137,7 @@ export function workflows(visit) {
     problemNotice(list.text),
     list.found?.isPartial && h("p.notice", "This list has all ids that begin with your text, but may lack some that only contain it. ",
       "For a complete list, type the beginning of the id."),
-    chips(list),
+    !isInvalid() && chips(list),
     list.rows && (list.rows.length ? [otherMatches(list), runTable(list, list.rows), h("p.meta", `Time zone: ${TIME_ZONE}`)]
       : nothing(list, hints ?? [])),
     list.pages.buttons(),

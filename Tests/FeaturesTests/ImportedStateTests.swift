@@ -14,7 +14,7 @@ import XCTest
 final class ImportedStateTests: XCTestCase {
     func test_afterEachStepOfTheTracesTheReaderFindsTheEnginesState() throws {
         let features =
-            "Activities Deployments Diagnosis Messaging Nexus Pauses Resets Runs SwiftRuns Timers Updates WorkflowTasks"
+            "Activities Deployments Diagnosis Messaging Nexus Pauses Repairs Resets Runs SwiftRuns Timers Updates WorkflowTasks"
         for feature in features.split(separator: " ").map(String.init) {
             var readers: [Rereader] = []
             _ = try Traces.differences(in: feature) {

@@ -181,7 +181,19 @@ def test_the_errors_of_other_sdks_give_a_point_or_an_obstacle(shop, message):
     player.signal()
     player.call("RespondWorkflowTaskFailed", task_token=player.task().task_token, failure={"message": f"[TMPRL1100] {message}"})
     plan = shop.plan(name)
-    assert (plan.event_id, bool(plan.obstacle)) == (ERRORS[message], not ERRORS[message])
+    # The extra command belongs to the task that has scheduled "first".
+    assert (plan.event_id, plan.needs_repeats) == (ERRORS[message], message.startswith("extra"))
+    assert bool(plan.obstacle) == (plan.needs_repeats or not plan.event_id)
+
+
+def test_a_swift_run_is_reset_to_a_step(shop):
+    run = shop.wait(shop.client.start_workflow("fibonacci", {"n": 10}, id="swift", task_queue="raftoral/functions"))
+    result, before = shop.wait(run.result()), shop.wait(run.fetch_history()).events
+    shop.player.call("ResetWorkflowExecution", workflow_execution={"workflow_id": "swift"}, workflow_task_finish_event_id=4)
+    run = shop.client.get_workflow_handle("swift")
+    assert shop.wait(run.result()) == result
+    after = shop.wait(run.fetch_history()).events
+    assert [old == new for old, new in zip(before, after, strict=True)][:4] == [True, True, True, False]
 
 
 def test_a_batch_pauses_the_activities_of_one_type(shop):

@@ -26,6 +26,9 @@ enum StallScenario {
         script.wait(for: "the stall", asking: DescribeWorkflowRequest(workflowID: script.name)) {
             !$0.summary.stalled.isEmpty
         }
+        script.wait(for: "a repair from its only step", asking: PlanRepairRequest(workflowID: script.name)) {
+            $0.eventID == 2
+        }
         script.terminate(script.name)
         script.wait(for: script.name, toBe: .terminated)
     }

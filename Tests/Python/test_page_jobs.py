@@ -44,7 +44,7 @@ def node(program, tmp_path_factory, codec):
     processes = Processes(program, tmp_path_factory.mktemp("jobs"))
     flags = [f"--ui-codec-endpoint=vault={codec.url}/v1/{{namespace}}/", "--ui-codec-pass-token", "--archive=saved", "--cold-storage=cold"]
     try:
-        node = processes.node("--bootstrap", *flags).wait_until_running()
+        node = processes.node("--bootstrap", "--archive-plain", *flags).wait_until_running()
         for words in ("namespace create vault --retention 3d --max-running 1000 --export on", "limit set 7 --type Import -n vault"):
             assert processes.run(*words.split(), "--address", node.address)[0] == 0
         yield node
@@ -270,13 +270,11 @@ def test_a_faulty_codec_server_is_explained_and_nothing_is_sent_unencoded(tab, c
     tab.shows('"late"')
 
 
-@pytest.mark.parametrize(
-    ("url", "reason"),
-    [
-        ("localhost:8081", "must begin with http"), ("http://localhost/a;b", "only letters"), ("http://127.0.0.2", "only over https"),
-        ("http://[::1]", "IPv6"), pytest.param("http://localhost/" + "a" * 2048, "exceed 2048", id="long"), ("", "need --ui-codec"),
-    ],
-)
-def test_an_unusable_codec_url_is_refused(processes, url, reason):
-    status, _, errors = processes.run("serve", "--in-memory", "--ui-codec-pass-token", "--ui-codec-endpoint", url)
-    assert status != 0 and reason in errors
+def test_an_unusable_codec_url_is_refused(processes, codec):
+    port = codec.server_port
+    for url, reason in [
+        (f"localhost:{port}", "must begin with http"), (f"{codec.url}/a;b", "only letters"), (f"{codec.url}/{'a' * 2048}", "exceed 2048"),
+        (f"http://codec.localhost:{port}", "only over https"), (f"http://[::ffff:127.0.0.1]:{port}", "IPv6"), ("", "need --ui-codec"),
+    ]:
+        status, _, errors = processes.run("serve", "--address=127.0.0.1:0", "--ui-codec-pass-token", "--ui-codec-endpoint", url)
+        assert status != 0 and reason in errors

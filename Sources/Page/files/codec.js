@@ -9,8 +9,8 @@ export const inputs = new WeakSet();
 export const codecState = {
   /** Why some payloads of the view are not decoded. */
   problem: "",
-  /** The view has an encrypted payload, and the namespace has no codec server. */
-  isMissing: false,
+  /** The view has an encrypted payload. */
+  hasEncrypted: false,
   retry() {},
 };
 
@@ -31,7 +31,7 @@ export function codecOf(namespace) {
 
 /** @param {Payload} payload */
 export function decoded(payload) {
-  if (!elements.length && payload.metadata?.encoding === ENCRYPTED) codecState.isMissing = true;
+  if (payload.metadata?.encoding === ENCRYPTED) codecState.hasEncrypted = true;
   return decodings.get(payload) ?? payload;
 }
 
@@ -58,4 +58,4 @@ export async function encodeInputs(request, namespace) {
   if (server) await (await import("./codec-calls.js")).encode(request, server);
 }
 
-addEventListener("hashchange", () => Object.assign(codecState, { problem: "", isMissing: false }));
+addEventListener("hashchange", () => Object.assign(codecState, { problem: "", hasEncrypted: false }));

@@ -145,7 +145,7 @@ export function furtherOptions(workflow) {
 
 /**
  * An empty retry policy would mean unlimited retries, whereas an empty section of the form means none.
- * @param {NewWorkflow} workflow
+ * @param {{retryPolicy?: Temporal.common.RetryPolicy}} workflow
  */
 export function dropEmptyRetries(workflow) {
   if (!Object.values(workflow.retryPolicy ?? {}).flat().some(Boolean)) delete workflow.retryPolicy;

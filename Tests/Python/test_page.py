@@ -77,7 +77,7 @@ def test_the_overview_shows_the_usage_and_a_reached_quota(tab, node, processes):
     tenant.command("create", "--max-running", 1, "--max-stored-bytes", "2GiB", "--max-calls-per-second", 500)
     tenant.start()
     tab.open("overview", ns="limited")
-    tab.shows("1 of 1 running", "of 2 GiB stored", "at most 500 calls a second", "has reached its quota")
+    tab.shows("1 of 1 running", "of 2 GiB stored", "at most 500 calls per second", "has reached its quota")
     tab.page.goto("about:blank")
     tenant.command("delete", "--yes")
 
@@ -131,6 +131,13 @@ def test_a_swift_workflow_starts_and_its_repeated_steps_fold(tab):
     expect(tab.main.locator(".step .name")).to_have_text(["started", "fibonacci-#", "completed"])
     tab.row("×92").get_by_role("button").click()
     tab.shows("→ 55", within=tab.row("fibonacci-10"))
+    tab.row("fibonacci-91").get_by_role("button").click()
+    tab.begin("Reset to here…", reason="again")
+    tab.shows(re.compile("Runs again *fibonacci-91, fibonacci-92 *Is kept"), within=tab.dialog)
+    before = tab.page.url
+    tab.confirm()
+    expect(tab.page).not_to_have_url(before)
+    tab.shows('{"result":7540113804746346429}')
 
 
 def test_a_long_history_has_few_rows_is_searchable_and_grows_live(tab, player):

@@ -64,7 +64,7 @@ def test_the_preselected_choices_repair_failed_runs_and_runs_that_no_longer_repl
     wait_for("the faults", lambda: "broken" in worker.out.text or not worker.is_running)
     assert worker.is_running, worker.err.finish()
     tab.open("overview")
-    tab.shows("20 workflows are stuck", "20 workflows have failed", within=tab.main.locator("h1"))
+    tab.shows("20 workflows are stuck", re.compile(r"20 \w+ have failed"), within=tab.main.locator("h1"))
     for row, action, step in ("BankDown", "Retry from the failed step…", "charge"), ("no longer replays", "Reset…", "print"):
         tab.begin(action, within=tab.row(row))
         tab.shows("This acts on 20 workflows", player.namespace, f"{step} ×20", "39 completed steps", within=tab.dialog.locator(".plan"))

@@ -11,7 +11,7 @@ import { route } from "./visit.js";
 
 export const RUNNING = "ExecutionStatus IN ('Running', 'Paused')";
 
-/** @param {Values} values @returns {Temporal.batch.BatchOperationUnpauseActivities} */
+/** @param {Values} values @returns {Pick<Temporal.batch.BatchOperationUnpauseActivities, "identity" | "type" | "matchAll">} */
 const activities = ({ type }) => (type ? { identity, type } : { identity, matchAll: true });
 
 const options = optionForm();

@@ -51,7 +51,7 @@ const usageLine = ({ runningCount, runningQuota, storedByteCount, storedByteQuot
   h("p.usage", muted("Usage: "), dotted(
     `${count(runningCount)}${runningQuota ? ` of ${count(runningQuota)}` : ""} running`,
     `${bytes(storedByteCount)}${storedByteQuota ? ` of ${bytes(storedByteQuota)}` : ""} stored`,
-    callsPerSecondQuota && `at most ${plural(callsPerSecondQuota, "call")} a second`));
+    callsPerSecondQuota && `at most ${plural(callsPerSecondQuota, "call")} per second`));
 
 const firstSteps = () => empty("No workflows yet",
   h("p", "Workers and clients of Temporal's SDKs connect to this address:"), copyable(`export TEMPORAL_ADDRESS=${grpcTarget().address}`),
@@ -65,7 +65,8 @@ function headline(own, failures) {
   const { health, verdict: text } = summary ?? own;
   const hasProblems = own.problems || summary?.namespaces?.some((found) => found.problemCount);
   const hasOnlyFailures = health === "HEALTH_WELL" && summary?.namespaces?.some((found) => int(found.failedCount));
-  const isSettled = hasOnlyFailures && failures.every((group) => now() - int(group.lastMilliseconds) > RECENT_FAILURE_MILLISECONDS);
+  const isSettled = hasOnlyFailures && failures.length > 0 &&
+    failures.every((group) => now() - int(group.lastMilliseconds) > RECENT_FAILURE_MILLISECONDS);
   const isAboutCluster = isDown() || (!hasProblems && cluster?.health !== "HEALTH_WELL");
   return [
     // Failed runs do not change the health, but a green tick above them would mislead. The warning is grey once they are old.

@@ -51,13 +51,14 @@ export function remedies(problem) {
   /** @param {string} verb */
   const batch = (verb, label = verb) =>
     !problem.isOfActivities && actionButton(label, async () => (await import("./bulk.js")).bulk(verb, query, problem), "", ns);
-  if (taskQueue === FUNCTION_QUEUE || isDown() || /MESSAGE_LIMIT|HELD/.test(reason)) return null;
+  if (isDown() || /MESSAGE_LIMIT|HELD/.test(reason)) return null;
+  if (cause === "non-determinism") return batch("Reset", "Reset…");
+  if (taskQueue === FUNCTION_QUEUE) return null;
   if (scheduleId) return see("See schedule", "schedules", { id: scheduleId });
   if (reason === "WAIT_REASON_CALLBACK_LOST") return [webhookButton("Send again", problem, false), webhookButton("Dismiss", problem, true)];
   if (reason === "WAIT_REASON_ACTIVITY_FAILS") return [batch("Retry now"), batch("Pause"), batch("Change options")];
   if (reason === "WAIT_REASON_QUOTA") return see("See quotas", "namespace");
   if (/OPERATION|HANDLER/.test(reason)) return see("See endpoints", "endpoints");
-  if (cause === "non-determinism") return batch("Reset", "Reset…");
   return reason !== "WAIT_REASON_WORKFLOW_TASK_FAILS" && taskQueue && see("See queue", "queues", { name: taskQueue });
 }
 

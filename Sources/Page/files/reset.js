@@ -8,11 +8,13 @@ import { and, clip, count, int, plural } from "./format.js";
 import { button, facts, id, muted } from "./parts.js";
 import { route, runHref } from "./visit.js";
 
+/** @typedef {Pick<Requests["RepairRun"], "namespace" | "workflowId" | "run">} Target */
+
 const NAME_COUNT_MAX = 12;
 const OBSTACLE_COUNT_MAX = 3;
 const REPAIR_REASON = { ...REASON, value: "Retry after a fix" };
 /** @type {Field} */
-const REPEATS = { name: "repeats", label: "Allow completed steps before the fault to run again", isCheck: true };
+const REPEATS = { name: "repeats", label: "Allow repeats: completed steps may run again", isCheck: true };
 /** @type {Record<string, string>} */
 const BATCH_POINTS = {
   last: "Only the steps that were open at the last workflow task, or that it started. A step that failed earlier is not retried.",
@@ -57,12 +59,12 @@ const planPreview = (plan) => [
 ];
 
 /** @param {Step} step */
-const isWork = (step) => /^((local )?activity|child|operation|timer|sent .*)$/.test(step.kind);
+const isWork = (step) => /^((local )?activity|step|child|operation|timer|sent .*)$/.test(step.kind);
 
 /** @param {Step[]} steps @param {number} point */
 function pointPreview(steps, point) {
   // An activity that was open at the point has no result in the new run.
-  const isRepeated = (/** @type {Step} */ step) => step.id > point || (step.kind === "activity" && (step.endEventId ?? Infinity) > point);
+  const isRepeated = (/** @type {Step} */ step) => step.id >= point || (step.kind === "activity" && (step.endEventId ?? Infinity) > point);
   const kept = steps.filter((step) => isWork(step) && !isRepeated(step));
   const staysFailed = (/** @type {Step} */ step) => step.tone === "failed" && (step.endEventId ?? step.id) < point;
   return h("div.plan", facts({
@@ -85,7 +87,7 @@ function pointChoices({ steps, resetPoints }, chosen) {
 
 /** @param {Subject} subject @param {number} [chosen] the event that ended a workflow task */
 export async function reset(subject, chosen) {
-  /** @type {Requests["RepairRun"]} */
+  /** @type {Target} */
   const target = { namespace: route().namespace, workflowId: subject.run.workflowId, run: subject.run.runId };
   showDialog(() => h("div.planning", h("h2", { id: "dialog-title" }, `Reset ${shortId(subject.run)}`),
     h("p.muted", "Looking for the point to reset to…"), h("div.buttons", button("Close", closeDialog))));
@@ -95,11 +97,11 @@ export async function reset(subject, chosen) {
   if (placeholder?.closest("dialog[open]")) openReset(subject, target, proposal, chosen);
 }
 
-/** @param {Subject} subject @param {Requests["RepairRun"]} target @param {Raftoral.RepairPlan} proposal @param {number} [chosen] */
+/** @param {Subject} subject @param {Target} target @param {Raftoral.RepairPlan} proposal @param {number} [chosen] */
 function openReset(subject, target, proposal, chosen) {
   const { run, steps, resetPoints, hasFault } = subject;
   // A run with a fault never gets a preselected point that leaves the fault in place: the user reads the obstacle, and chooses.
-  const offersRepair = !proposal.obstacle || proposal.needsRepeats || hasFault;
+  const offersRepair = !proposal.obstacle || proposal.needsRepeats || hasFault || !resetPoints.length;
   const plans = new Lookup(async ({ point, repeats }) => (point !== "repair" ? planRepair({ ...target, eventId: point })
     : repeats ? planRepair({ ...target, allowsRepeats: true }) : proposal));
   let isReady = false;
@@ -117,7 +119,8 @@ function openReset(subject, target, proposal, chosen) {
     preview({ point, repeats }) {
       const { answer, status } = plans.get({ point, repeats });
       isReady = point !== "repair" || Boolean(answer && !answer.obstacle);
-      return point !== "repair" ? [pointPreview(steps, Number(point)), warnings(answer?.warnings)] : answer ? planPreview(answer) : status;
+      if (point === "repair") return answer ? planPreview(answer) : status;
+      return [!offersRepair && !chosen && h("p.muted", proposal.obstacle), pointPreview(steps, Number(point)), warnings(answer?.warnings)];
     },
     isReady: () => isReady,
     command: ({ point, repeats, reason }) =>
@@ -139,7 +142,7 @@ function batchPreview({ plans = [], ...batch }, namespace) {
   const summaries = new Set(ready.map((plan) => plan.summary));
   return [
     h("div.plan", scope(plural(isSample ? batch.count : ready.length, "workflow"), namespace),
-      isSample && h("p.muted", `This preview covers the first ${count(plans.length)}.`),
+      isSample && h("p.muted", `This preview covers the first ${count(plans.length)}. Your choices apply to all.`),
       summaries.size === 1 && h("p", ...summaries),
       ready.length > 0 && effects(batch.repeatedSteps, ready.reduce((sum, plan) => sum + int(plan.keptStepCount), 0))),
     warnings(batch.warnings),
@@ -154,7 +157,10 @@ export function resetMany(query, namespace, isRetry = false) {
   const plans = new Lookup(({ repeats }) =>
     call("PlanBatchRepair", { namespace, query, allowsRepeats: Boolean(repeats) }, { seconds: 70 }));
   const counts = countRuns(and(query, "RaftoralHasSuccessor = false"), namespace);
-  const needsRepeats = () => plans.get({ repeats: "" }).answer?.plans?.some((plan) => plan.needsRepeats) ?? false;
+  function mayNeedRepeats() {
+    const { answer } = plans.get({ repeats: "" });
+    return int(answer?.count) > int(answer?.plans?.length) || Boolean(answer?.plans?.some((plan) => plan.needsRepeats));
+  }
   let isReady = false;
   openAction({
     title: isRetry ? "Retry from the failed step" : "Reset workflows",
@@ -165,7 +171,7 @@ export function resetMany(query, namespace, isRetry = false) {
     fields: [
       { name: "point", label: "Reset to",
         choices: [["repair", "Just before the fault of each run"], ["last", "The last workflow task"], ["first", "The beginning"]] },
-      { ...REPEATS, isShown: ({ point }) => point === "repair" && needsRepeats() },
+      { ...REPEATS, isShown: ({ point }) => point === "repair" && mayNeedRepeats() },
       REPAIR_REASON,
     ],
     preview({ point, repeats }) {

@@ -27,12 +27,13 @@ const startAgainButton = ({ subject: { run }, history: { events: [first] } }) =>
 /** @param {RunState} state @param {Wait} wait */
 function waitButtons(state, wait) {
   const { subject, description, info, isWhole } = state;
-  if (info.taskQueue === FUNCTION_QUEUE) return null;
+  const repair = isWhole && subject.hasFault && /non-determinism|no longer replays/.test(wait.summary ?? "") &&
+    actionButton("Reset to before the fault…", () => reset(subject));
+  if (info.taskQueue === FUNCTION_QUEUE) return repair;
   const activity = description.pendingActivities?.find((found) => found.activityId === wait.activityId);
   return [
     activityButtons(subject.run, activity),
-    isWhole && subject.hasFault && /non-determinism/.test(wait.summary ?? "") &&
-      actionButton("Reset to before the fault…", () => reset(subject)),
+    repair,
     // A run that has never completed a task may have a misspelt type or queue.
     isWhole && !subject.resetPoints.length && /NO_WORKER|TASK_FAILS/.test(wait.reason ?? "") && startAgainButton(state),
     /NO_WORKER|BACKLOG/.test(wait.reason ?? "") && h("a.button", { href: href("queues", { name: wait.taskQueue }) }, "See queue"),
@@ -60,7 +61,7 @@ const nextRunId = ({ history, description }) =>
 
 /** @param {RunState} state @param {Raftoral.RunFailure} failure */
 function failureNotice(state, { summary, query }) {
-  const { subject, history, isWhole, info } = state;
+  const { subject, history, isWhole } = state;
   const runId = nextRunId(state);
   const cause = mainFailure(history.end?.failure);
   return h("div.notice", { class: !runId && "fault" },
@@ -69,7 +70,7 @@ function failureNotice(state, { summary, query }) {
       runId ? h("p", "A newer run has continued this workflow.")
         : query && h("p.meta", link(href("workflows", { q: query }), "all runs with this failure"))),
     h("div.buttons", runId ? h("a.button", { href: runHref({ ...subject.run, runId }) }, "Open the newer run")
-      : isWhole && info.taskQueue !== FUNCTION_QUEUE && actionButton("Retry from the failed step…", () => reset(subject))));
+      : isWhole && actionButton("Retry from the failed step…", () => reset(subject))));
 }
 
 /**
@@ -96,7 +97,7 @@ function relatives(state) {
 function runButtons(state, isNarrow) {
   const { subject, info, isWhole } = state;
   const query = button("Query", () => actions.query(subject));
-  const resetButton = isWhole && subject.resetPoints.length > 0 && actionButton("Reset…", () => reset(subject));
+  const resetButton = isWhole && (subject.resetPoints.length > 0 || Boolean(info.closeTime)) && actionButton("Reset…", () => reset(subject));
   if (info.closeTime) return [query, resetButton, startAgainButton(state)];
   const isPaused = words(info.status, "STATUS") === "paused";
   const signal = actionButton("Signal", () => actions.signal(subject));

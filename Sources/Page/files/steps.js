@@ -35,9 +35,13 @@ export function metadataText(payload) {
 
 /**
  * A Nexus operation has one payload where others have a list.
- * @param {object | undefined} payload @returns {Payloads | undefined}
+ * @param {unknown} payload @returns {Payloads | undefined}
  */
-const asList = (payload) => payload && { payloads: [payload] };
+const asList = (payload) => (payload ? { payloads: [/** @type {Payload} */ (payload)] } : undefined);
+
+/** @param {Attributes} scheduled @returns {Step["options"]} */
+const optionsOf = ({ startToCloseTimeout, scheduleToCloseTimeout, scheduleToStartTimeout, heartbeatTimeout, retryPolicy }) =>
+  ({ startToCloseTimeout, scheduleToCloseTimeout, scheduleToStartTimeout, heartbeatTimeout, retryPolicy });
 
 /** @param {Attributes} marker @param {number} before the time of the event before it @returns {Partial<Step>} */
 function markerStep({ markerName = "", details = {}, failure }, before) {
@@ -67,7 +71,7 @@ function begin(type, a, before) {
       return { kind: "start", name: "started", input: a.input };
     case "ACTIVITY_TASK_SCHEDULED":
       return { kind: "activity", tone: "open", name: a.activityType?.name, input: a.input, activityId: a.activityId,
-        queue: a.taskQueue?.name, options: a };
+        queue: a.taskQueue?.name, options: optionsOf(a) };
     case "TIMER_STARTED": {
       const [, isLimit, key] = SWIFT_TIMER.exec(a.timerId ?? "") ?? [];
       const length = span(a.startToFireTimeout);
@@ -123,7 +127,7 @@ export class History {
     /** @type {Map<number, Step>} */
     this.stepsByEvent = new Map();
     /**
-     * The ids of the events that complete workflow tasks.
+     * The ids of the events that complete workflow tasks, or that record the steps and waits of a Swift run.
      * @type {number[]}
      */
     this.resetPoints = [];
@@ -164,6 +168,10 @@ export class History {
       /** @type {Step} */
       const step = { id, kind: "", tone: "note", start: this.time, ...begun, name, taskEventId: Number(a.workflowTaskCompletedEventId) };
       if (summary !== name && step.kind !== "start") step.summary = event.userMetadata?.summary;
+      if (type === "MARKER_RECORDED" && a.details?.place && !step.taskEventId) {
+        step.taskEventId = id;
+        this.resetPoints.push(id);
+      }
       // The other steps, and accepted updates, have the name of a worker.
       if (/^(start|signal|request)$/.test(step.kind) || type.endsWith("_TERMINATED")) step.principal = event.principal;
       // "item-1" and "item-2" repeat one step.

@@ -9,19 +9,19 @@
 //   -c, -P, -k    workflows at once, polls of each kind, connections     -N NAMESPACE
 //   -d, -w        seconds of the measurement, and of the warm-up         -b BYTES  of each input
 //   -p PID,PID    of the servers, for their processor time
-//   -L            reports workflows that are refused or still open at the end, but does not fail for them
+//   -L            for a slow server: measures longer until -c workflows have ended, and only reports refused and open ones
 #define _GNU_SOURCE
 #include "grpc_client.h"
 
 enum { WORKFLOW_COMPLETED_EVENT = 2, ACTIVITY_COMPLETED_EVENT = 12, SCHEDULE_ACTIVITY = 1, COMPLETE_WORKFLOW = 4, CLOSE_EVENT_ONLY = 2 };
-enum { RETRY_COUNT_MAX = 50, REFUSED_COUNT_MAX = 1000, DRAIN_SECONDS = 15 };
+enum { RETRY_COUNT_MAX = 50, REFUSED_COUNT_MAX = 1000, DRAIN_SECONDS = 15, EXTENDED_SECONDS_MAX = 120 };
 
 typedef struct { char id[96]; double startTime; } Workflow;
 
 static const char *namespace = "default", *serverPIDs = "";
 static long concurrency = 100, pollerCount = 32, inputBytes = 8;
-static double warmUpSeconds = 3, seconds = 20, beginTime, endTime;
-static bool allowsOpen;
+static double warmUpSeconds = 3, seconds = 20, beginTime;
+static bool allowsOpen, isOver;
 
 static char queue[64], input[1 << 20], firstProblem[400];
 static long startedCount, openCount, wrongCount, refusedCount;
@@ -70,7 +70,7 @@ static void replaceWorkflow(Call *last) {
   if (last->status != OK) refusedCount++;
   free(last->context);
   openCount--;
-  if (now() < endTime && refusedCount < REFUSED_COUNT_MAX) startWorkflow();
+  if (!isOver && refusedCount < REFUSED_COUNT_MAX) startWorkflow();
 }
 
 static void awaitResult(Workflow *workflow, Field pageToken) {
@@ -92,7 +92,7 @@ static void onResult(Call *call, Field answer) {
   if (get(event, 3).value != WORKFLOW_COMPLETED_EVENT || !memmem(event.bytes, event.count, workflow->id, strlen(workflow->id)))
     wrongCount++;
   double time = now(), latency = time - workflow->startTime;
-  if (time >= beginTime && time < endTime) put(&latencies, &latency, sizeof latency);
+  if (time >= beginTime && !isOver) put(&latencies, &latency, sizeof latency);
   replaceWorkflow(call);
 }
 
@@ -197,7 +197,7 @@ static int ascending(const void *one, const void *other) {
 static void report(double cpuSeconds) {
   double *times = (double *)latencies.bytes;
   size_t count = latencies.count / sizeof *times;
-  printf("%.1f workflows/s (%zu in %g s, %ld at once)", count / seconds, count, seconds, concurrency);
+  printf("%.1f workflows/s (%zu in %.1f s, %ld at once)", count / seconds, count, seconds, concurrency);
   if (count) {
     qsort(times, count, sizeof *times, ascending);
     printf("; p50 %.1f ms, p99 %.1f ms, max %.1f ms; server CPU %.3f ms a workflow", 1000 * times[(count - 1) / 2],
@@ -235,7 +235,6 @@ int main(int count, char **arguments) {
   connections = calloc(connectionCount, sizeof *connections);
   for (int i = 0; i < connectionCount; i++) dial(&connections[i]);
   beginTime = now() + warmUpSeconds;
-  endTime = beginTime + seconds;
   for (int i = 0; i < pollerCount; i++) {
     pollFor("PollWorkflowTaskQueue", onWorkflowTask);
     pollFor("PollActivityTaskQueue", onActivityTask);
@@ -243,9 +242,12 @@ int main(int count, char **arguments) {
   for (int i = 0; i < concurrency; i++) startWorkflow();
   while (now() < beginTime) turn();
   double before = serverSeconds();
-  while (now() < endTime) turn();
+  while (now() < beginTime + seconds) turn();
+  while (allowsOpen && latencies.count < concurrency * sizeof(double) && now() < beginTime + EXTENDED_SECONDS_MAX) turn();
+  isOver = true;
+  seconds = now() - beginTime;
   double cpuSeconds = serverSeconds() - before;
-  while (openCount && now() < endTime + DRAIN_SECONDS) turn();
+  while (openCount && now() < beginTime + seconds + DRAIN_SECONDS) turn();
   report(cpuSeconds);
   return wrongCount || (!allowsOpen && (openCount || refusedCount));
 }

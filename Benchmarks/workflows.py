@@ -13,7 +13,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property, partial
 
 from growth_nodes import SMALL, Failed, Grown, Node, build_grow, run
@@ -40,12 +40,13 @@ def alternate(systems: Systems, measure: Callable[[str, Running], Figures]) -> d
     rounds: dict[str, list[Figures]] = {name: [] for name in systems}
     for _ in range(ROUNDS):
         for name in list(rounds):
-            try:
-                with systems[name]() as running:
-                    rounds[name].append(measure(name, running))
-            except NotInstalled as reason:
-                print(f"skipped: {name}: {reason}", flush=True)
-                del rounds[name]
+            # The stack ends the server after the handler, so a node does not print its log for a missing SDK.
+            with ExitStack() as stack:
+                try:
+                    rounds[name].append(measure(name, stack.enter_context(systems[name]())))
+                except NotInstalled as reason:
+                    print(f"skipped: {name}: {reason}", flush=True)
+                    del rounds[name]
     return rounds
 
 

@@ -100,8 +100,9 @@ def test_the_frame_covers_all_namespaces_and_has_one_row_on_a_phone(tab):
     expect(tab.row("tea-4705")).to_contain_text(re.compile(f"BankDown.*the bank answers 503.*{TIME}.*{TIME}", re.S), use_inner_text=True)
     unfold(tab, "Menu")
     assert tab.page.locator("header").bounding_box()["height"] < 60 and tab.overflow() <= 0
-    follow(tab, "Deployments")
-    tab.shows("Deployments")
+    follow(tab, "Overview")
+    tab.row("parcel-88").locator("time").click()
+    tab.shows(re.compile(TIME), within=tab.page.locator("#toast"))
     expect(tab.page.get_by_role("link", name="Endpoints")).to_be_hidden()
 
 
@@ -127,7 +128,7 @@ def test_the_box_takes_a_part_of_an_id_a_run_id_or_a_filter_and_gives_hints(tab,
     tab.shows("did you mean WorkflowType", "Help with filters")
 
 
-def test_a_time_range_a_built_filter_and_columns_are_saved_as_a_view(tab):
+def test_a_time_range_a_built_filter_and_columns_are_saved_as_a_view(tab, node):
     tab.open("workflows")
     unfold(tab, "Any time")
     tab.main.get_by_label("Time to filter by").select_option("end")
@@ -140,6 +141,8 @@ def test_a_time_range_a_built_filter_and_columns_are_saved_as_a_view(tab):
     lists(tab, "tea-4706", "tea-4705")
     tab.begin("Add filter…")
     tab.dialog.get_by_label("Attribute").select_option("Customer")
+    examples = tab.dialog.get_by_role("link").all_text_contents()
+    assert [Player(node.channel, "q").call("CountWorkflowExecutions", query=query).count for query in examples][:3] == [1, 0, 3]
     tab.dialog.get_by_label("Value").fill(CUSTOMER)
     tab.confirm()
     lists(tab, "tea-4705")
@@ -160,6 +163,11 @@ def test_a_time_range_a_built_filter_and_columns_are_saved_as_a_view(tab):
     unfold(tab, "View: a&b=c")
     tab.button("Delete the view a&b=c").click()
     tab.shows("Saved views")
+    many = "&".join(f"{number}=q" for number in range(50))
+    tab.page.evaluate("([key, text]) => localStorage.setItem(key, text)", [f"raftoral views {tab.origin}/ default", many])
+    tab.main.get_by_label("Name of this view").fill("one more")
+    tab.page.keyboard.press("Enter")
+    tab.shows("at most 50 views", within=tab.page.locator("#toast"))
 
 
 def test_rows_stay_in_place_also_after_the_back_button(tab, node):

@@ -19,7 +19,7 @@ const parameters = () => Object.fromEntries(route().parameters);
  * The address of this list with some parameters changed.
  * @param {Values} changes
  */
-export const listHref = (changes) => href("workflows", { ...parameters(), ...changes });
+export const listHref = (changes) => href(route().view, { ...parameters(), ...changes });
 
 /** @param {(values: Values, form: HTMLFormElement) => void} act @returns {(event: Event) => void} */
 export const submitted = (act) => (event) => {

@@ -4,7 +4,7 @@ import { cluster } from "./cluster.js";
 import { codecNotice } from "./codec-notice.js";
 import { closeDialog, drawDialog, showDialog, toast } from "./dialog.js";
 import { find, h, render } from "./dom.js";
-import { setClock } from "./format.js";
+import { localTime, setClock } from "./format.js";
 import { drawTab, header, narrow, TABS } from "./frame.js";
 import { overview } from "./overview.js";
 import { button, copyable, empty, facts, link, notes, verdict, when } from "./parts.js";
@@ -189,6 +189,10 @@ addEventListener("keydown", (event) => {
     find("[type=search]")?.focus();
   } else return;
   event.preventDefault();
+});
+// A phone has no tooltips, so a tap on a relative time shows the exact one.
+addEventListener("click", ({ target }) => {
+  if (target instanceof HTMLTimeElement && !target.closest("a, button, .stamp")) toast(localTime(Date.parse(target.dateTime)));
 });
 addEventListener("hashchange", () => {
   navigate();

@@ -8,7 +8,7 @@ import RaftoralBase
 /// They are no option group: in a debug build, each level of nested groups multiplies the time of ArgumentParser's checks.
 package enum TLSHelp {
     package static let certificate =
-        "PEM file of the own certificate, with its intermediate certificates. Turns TLS on."
+        "PEM file of the certificate to present, with its intermediate certificates. Turns TLS on."
     package static let key = "PEM file of the key of --tls-cert."
     package static let trusted = "PEM file of the CAs to accept. Default: the system's CAs."
 }
@@ -32,7 +32,9 @@ package struct ClientSecurityOptions: ParsableArguments {
     @Option(help: "The name that the certificates of nodes must have. Turns TLS on. Default: the host that is called.")
     var tlsServerName: String?
 
-    @Option(help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.", completion: .file())
+    @Option(
+        help: "File whose first line is the bearer token. Default: RAFTORAL_TOKEN in the environment.",
+        completion: .file())
     var tokenFile: String?
 
     package init() {}

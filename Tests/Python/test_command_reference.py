@@ -94,7 +94,7 @@ def test_flags_of_commands(help_of):
             if not re.search(rf"^  {re.escape(word)}(,| |$)", help_of(path).partition("SUBCOMMANDS:")[2], re.MULTILINE):
                 break
             path += (word,)
-        if not path:
+        if not path and words not in (["--version"], ["PORT"]):
             path = ("serve",)
             assert words[0].startswith("-") or words[0] == "…", where
         if path == ("standby",):

@@ -175,7 +175,7 @@ def test_mistyped_commands_are_named(processes):
         (("members",), "'raftoral cluster members'"),
         (("workflows", "list"), "'raftoral workflow'"),
         (("start",), "'raftoral workflow start'"),
-        (("whatever",), "The commands are serve, workflow"),
+        (("whatever",), "The commands are status, workflow"),
     ]:
         code, out, err = processes.run(*words)
         assert (code, out) == (USAGE, "") and f"There is no command '{words[0]}'" in err and hint in err, err

@@ -94,6 +94,7 @@ def test_queues_and_workers_are_listed(node):
     [queue] = wait_for("the backlog", lambda: node.json("queue list")["queues"])
     assert (queue["name"], queue["type"], queue["backlog"], queue["workers"]) == ("unpolled", "workflow", 1, [])
     assert node.run("task-queue list --timeout 1m").splitlines()[1].split()[:3] == ["unpolled", "workflow", "1"]
+    assert "waiting workflow tasks: 1" in node.run("queue describe unpolled")
     assert node.json("queue configure unpolled --rate 5/s")["rate"] == 5
     beat = {"workerInstanceKey": "k", "workerIdentity": "ada", "taskQueue": "q", "status": "WORKER_STATUS_RUNNING"}
     call(node, "POST", RPC + "RecordWorkerHeartbeat", {"namespace": "default", "workerHeartbeat": [beat]})

@@ -30,23 +30,35 @@ package struct QueueCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show the backlog, the workers and the settings.")
+        static let configuration = CommandConfiguration(
+            commandName: "describe", abstract: "Show the backlog, the workers and the settings.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
 
-        func run(_ client: ClusterClient) async throws(ClientFailure) { try await client.show(target) }
+        func run(_ client: ClusterClient) async throws(ClientFailure) {
+            try await client.show(target)
+            guard options.output == .table, !target.workflows else { return }
+            // Without this line, a queue whose workflows have no worker would look idle.
+            let request = Temporal.DescribeTaskQueueRequest(
+                namespace: target.scope.name, taskQueue: .init(name: target.name), taskQueueType: .workflow,
+                reportStats: true)
+            let backlog = try await client.call(request).stats?.approximateBacklogCount ?? 0
+            if backlog > 0 { Console.show("waiting workflow tasks: \(backlog) (--workflows shows their workers)") }
+        }
     }
 
     struct Configure: ClientCommand {
         static let configuration = CommandConfiguration(
-            commandName: "configure", abstract: "Set the rate limits of a task queue, and the weights of its fairness keys.")
+            commandName: "configure",
+            abstract: "Set the rate limits of a task queue, and the weights of its fairness keys.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
         @Option(help: "The maximum number of activities per second, or none. 0 stops the queue.") var rate: Rate?
         @Option(help: "The rate limit of each fairness key, multiplied by its weight.") var keyRate: Rate?
-        @Option(help: "The weight of a fairness key: KEY=WEIGHT, or KEY=none. May be repeated.") var weight: [String] = []
+        @Option(help: "The weight of a fairness key: KEY=WEIGHT, or KEY=none. May be repeated.") var weight: [String] =
+            []
 
         private var weights: [(key: String, value: Substring)] {
             weight.map { text in

@@ -26,7 +26,7 @@ func typedConnectionFlags() -> String {
 extension String {
     /// One word for a POSIX shell, also for an interactive bash, which expands `!`.
     var shellQuoted: String {
-        if !isEmpty, allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.".contains($0)) }) { return self }
+        if !isEmpty, allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_.:,".contains($0)) }) { return self }
         guard unicodeScalars.contains(where: "\"$`\\!".unicodeScalars.contains) else { return "\"\(self)\"" }
         return "'" + unicodeScalars.map { $0 == "'" ? "'\\''" : String($0) }.joined() + "'"
     }

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import pathlib
+import re
 import shlex
 import sys
 
@@ -96,7 +97,7 @@ def test_messages_reach_their_handlers_and_the_history_replays(shop):
     assert shop.json("""workflow update desk remind --input '"Bob"' --update-id u""")["resultJSON"] == "Ada is reminded"
     assert "remind" in shop("workflow update desk remnid", code=1)
     assert shop("workflow query desk state") == '"nobody has approved"\n'
-    assert "page_workload.py" in shop("workflow stack desk")
+    assert "run (workflow: Approval, id: desk" in shop("workflow stack desk")
     shop(f"""workflow signal desk approve --input '"Ada"' --input {2**63 + 1}""")
     assert shop.json("workflow result desk")["resultJSON"] == ["Ada", 2**63 + 1]
     assert 'reserve · result "desk reserved"' in shop("workflow show desk")
@@ -109,6 +110,9 @@ def test_swift_workflows_take_the_same_commands(shop):
     assert shop.json("""workflow start --type fibonacci --id f --input '{"n":3}' --memo a=1 --wait""")["resultJSON"] == {"result": 2}
     assert shop.json("workflow start --like f --wait")["resultJSON"] == {"result": 2}
     assert "fibonacci-3 · result 2" in shop("workflow history f --follow")
+    for point, count in {"first-task": 3, "last-task": 1}.items():
+        assert len(shop.json(f"workflow reset f --to {point} --yes")["repeatedSteps"]) == count
+        assert shop.json("workflow result f")["resultJSON"] == {"result": 2}
     assert shop.json("workflow query f progress")["workflowID"] == "f"
     assert "is a Swift workflow" in shop("workflow signal f go --input 1 --input 2", code=1)
     assert "--task-queue" in shop("workflow start --type Order", code=3)
@@ -118,8 +122,9 @@ def test_failed_runs_are_retried_from_the_failed_step(shop):
     folder, names = shop.processes.directory, ["cart-4705", "cart-2", "cart-3"]
     (folder / "pay").touch()
     for name in names:
-        shop(f"workflow start --type Checkout --task-queue q --id {name} --wait", code=1)
+        assert "the card is declined" in shop(f"workflow start --type Checkout --task-queue q --id {name} --wait", code=1)
     (folder / "pay").unlink()
+    assert "record · result null" in shop("workflow history cart-2")
     _, row = shop("workflow list RT-47").splitlines()
     assert row.startswith("cart-4705") and "the card is declined" in row
     assert "activity record (failed)" in shop("workflow reset cart-4705 --dry-run --yes")
@@ -196,12 +201,13 @@ def test_a_night_on_call_needs_only_raftoral(night):
     for name, cause in STUCK.items():
         assert f"raftoral workflow describe {name}\n" in status and cause in night(f"workflow describe {name}")
 
+    assert "raftoral activity update" in night("workflow describe no-activity-worker")
     night("activity pause --workflow failing-activity --reason 'the bank is down'")
     night.launch("on_call_workers.py", "default", "exports", "payments")
     night("activity update --workflow failing-activity --task-queue payments --retry-interval 10ms --retry-max-interval 10ms")
     night("activity resume --workflow failing-activity")
     again = "workflow start --id-conflict terminate-existing --like"
-    night(f"{again} misspelt-queue --task-queue orders")
+    night(re.search("another queue: raftoral (.*)QUEUE", night("workflow describe misspelt-queue"))[1] + "orders")
     night(f"{again} misspelt-type --type Order")
     night(f"""{again} misspelt-activity --input '"charge"' --input '"payments"'""")
     assert "Nondeterminism" in night("workflow history changed-code")

@@ -65,7 +65,7 @@ struct EventSummary {
 
     /// A Nexus operation has one payload instead of a list.
     private func payloads(_ field: MessageJSON?) -> String? {
-        let text = type.hasPrefix("Nexus") ? field?.text : field?.valuesText
+        let text = type.hasPrefix("Nexus") ? field?.valueText : field?.valuesText
         return text == "" ? nil : text
     }
 }

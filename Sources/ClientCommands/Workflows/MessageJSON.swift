@@ -1,3 +1,4 @@
+import FoundationEssentials
 import RaftoralBase
 import RaftoralProtoJSON
 
@@ -47,7 +48,27 @@ struct MessageJSON {
 
     /// For a list of payloads: the values, without the brackets.
     var valuesText: String {
-        bytes.first == UInt8(ascii: "[") ? readableJSON(bytes.dropFirst().dropLast()) : "(encoded)"
+        let list = members["payloads"] ?? bytes
+        var (reader, values) = (JSONReader(list), [String]())
+        guard (try? reader.beginArray()) != nil else { return "" }
+        while (try? reader.nextElement()) == true {
+            let start = reader.offset
+            guard (try? reader.skipValue()) != nil else { break }
+            values.append(MessageJSON(json: list[start..<reader.offset]).valueText)
+        }
+        return values.joined(separator: ", ")
+    }
+
+    /// For a payload: its value, or the name of an encoding other than JSON.
+    var valueText: String {
+        guard members.keys.allSatisfy({ $0 == "metadata" || $0 == "data" }),
+            let encoding = self["metadata.encoding"].flatMap({ Data(base64Encoded: $0.text) })
+        else { return readableJSON(bytes) }
+        let name = String(decoding: encoding, as: UTF8.self)
+        if name.hasPrefix("json/"), let json = self["data"].flatMap({ Data(base64Encoded: $0.text) }) {
+            return readableJSON(ArraySlice(json))
+        }
+        return name == "binary/null" ? "null" : "(\(name))"
     }
 
     /// For a failure: its type and message, followed by those of its causes.
@@ -56,8 +77,8 @@ struct MessageJSON {
             .compactMap { $0?.text }.joined(separator: ": ")
     }
 
-    static func failureText(_ failure: [UInt8]) -> String {
-        (try? MessageJSON("failure.v1.Failure", failure))?.failureText ?? "(unreadable)"
+    static func failureText(_ failure: [UInt8]) -> String? {
+        failure.isEmpty ? nil : (try? MessageJSON("failure.v1.Failure", failure))?.failureText ?? "(unreadable)"
     }
 }
 

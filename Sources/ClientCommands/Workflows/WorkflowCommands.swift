@@ -36,7 +36,14 @@ extension ClusterClient {
                 answer.result.map { $0.encoding == Payload.jsonEncoding ? $0.data : Array(payloadText($0).utf8) } ?? [])
         }
         guard answer.status == .completed else {
-            throw ClientFailure("\(workflow): \(answer.status)\(answer.failure.isEmpty ? "" : ": \(answer.failure)")")
+            let failure = ClientFailure(
+                "\(workflow): \(answer.status)\(answer.failure.isEmpty ? "" : ": \(answer.failure)")")
+            // The outermost message of an SDK is only "Activity task failed".
+            guard let ended = try? await describe(run?.id.description, of: workflow, in: namespace).summary,
+                !ended.isSwift,
+                let cause = await failures(of: [ended], in: namespace).values.first, !cause.step.isEmpty
+            else { throw failure }
+            throw failure.adding(cause.summary)
         }
     }
 

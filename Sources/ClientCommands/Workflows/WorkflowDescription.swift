@@ -21,13 +21,18 @@ extension WorkflowCommands {
             let run = Temporal.WorkflowExecution(workflowID: target.id, runID: summary.runUUID)
             let details = run.runID.isEmpty ? nil : try? await client.details(of: run, in: target.scope)
             let activities = (details?.pendingActivities ?? []).map(PendingActivityView.init)
+            let calls =
+                (details?.pendingNexusOperations ?? []).map { CallView($0) }
+                + (details?.callbacks ?? []).map { CallView($0) }
             guard options.output == .table else {
-                return Console.json(WorkflowView(answer, SummaryView(summary, waits[summary], failure), activities))
+                return Console.json(
+                    WorkflowView(answer, SummaryView(summary, waits[summary], failure), activities, calls))
             }
             showState(answer, waits)
             if let details { showOptions(details) }
             showValues(answer)
             if summary.status.isEnded { showOutcome(answer, failure) }
+            section(CallView.header, calls.map(\.row))
             if summary.isSwift { return showSteps(answer) }
             section(PendingActivityView.header, activities.map(\.row))
             section(
@@ -53,8 +58,26 @@ extension WorkflowCommands {
                 for remedy in [wait.remedy] + wait.stuckChildren.map(\.remedy) where !remedy.isEmpty {
                     Console.show("  → \(remedy)")
                 }
+                if let advice = advice(wait, summary) { Console.show("  → \(advice)") }
             }
             if let trace = answer.trace { Console.show("trace \(trace.traceID), started by span \(trace.parentID)") }
+        }
+
+        /// The command that goes with the cluster's remedy.
+        private func advice(_ wait: RunWait, _ run: WorkflowSummary) -> String? {
+            func command(_ words: String, _ flag: String) -> String {
+                "\(shellCommand(words, in: target.scope.name))\(typedConnectionFlags()) \(flag)=\(target.id.shellQuoted)"
+            }
+            guard !run.isSwift else { return nil }
+            if wait.reason == .activityFails { return "To pause it: \(command("activity pause", "--workflow"))" }
+            guard wait.reason == .noWorker else { return nil }
+            if !wait.activityID.isEmpty {
+                return "To use another queue: \(command("activity update", "--workflow")) --task-queue QUEUE"
+            }
+            // With only its start and its first task in the history, the run has no step that a new start would repeat.
+            guard run.checkpointCount <= 2 else { return nil }
+            return
+                "To use another queue: \(command("workflow start", "--like")) --id-conflict terminate-existing --task-queue QUEUE"
         }
 
         private func showOptions(_ details: Temporal.DescribeWorkflowExecutionResponse) {
@@ -83,7 +106,7 @@ extension WorkflowCommands {
                 answer.failure.isEmpty
                     ? "result \(answer.result.map(readableText) ?? "-")" : "failure \(answer.failure)"
             )
-            guard let failure, !answer.summary.isSwift else { return }
+            guard let failure else { return }
             if !failure.step.isEmpty { Console.show("  \(failure.summary)") }
             if !failure.query.isEmpty, failure.resetRunID.isEmpty {
                 Console.show("  → Fix the cause, then retry from the failed step: \(target.command("reset"))")
@@ -125,7 +148,7 @@ struct PendingActivityView: Encodable {
         (attempt, maximumAttempts) = (info.attempt, info.maximumAttempts)
         taskQueue = info.activityOptions?.taskQueue?.name ?? ""
         startToCloseTimeout = info.activityOptions?.startToCloseTimeout?.limitText
-        lastFailure = info.lastFailure.isEmpty ? nil : MessageJSON.failureText(info.lastFailure)
+        lastFailure = MessageJSON.failureText(info.lastFailure)
     }
 
     fileprivate var row: [String] {
@@ -134,6 +157,33 @@ struct PendingActivityView: Encodable {
             activityID, type, state, taskQueue, attempts, startToCloseTimeout ?? "-",
             shortened(lastFailure ?? "", byteCountMax: 240),
         ]
+    }
+}
+
+/// A pending Nexus operation, or a callback.
+struct CallView: Encodable {
+    var kind, target, state: String
+    var attempt: Int32
+    var lastFailure: String?
+
+    fileprivate static let header = ["CALL", "TARGET", "STATE", "ATTEMPT", "LAST FAILURE"]
+
+    fileprivate init(_ info: Temporal.PendingNexusOperationInfo) {
+        (kind, target) = ("Nexus operation", "\(info.endpoint)/\(info.service)/\(info.operation)")
+        (state, attempt, lastFailure) = (
+            "\(info.state)", info.attempt, MessageJSON.failureText(info.lastAttemptFailure)
+        )
+    }
+
+    fileprivate init(_ info: Temporal.CallbackInfo) {
+        (kind, target) = ("callback", info.callback?.nexus?.url ?? "")
+        (state, attempt, lastFailure) = (
+            "\(info.state)", info.attempt, MessageJSON.failureText(info.lastAttemptFailure)
+        )
+    }
+
+    fileprivate var row: [String] {
+        [kind, target, state, "\(attempt)", shortened(lastFailure ?? "", byteCountMax: 240)]
     }
 }
 

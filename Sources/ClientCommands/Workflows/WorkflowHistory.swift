@@ -84,7 +84,7 @@ private struct EventTable {
         func cell(_ text: String, _ width: Int) -> String {
             text + String(repeating: " ", count: max(0, width - text.count) + 2)
         }
-        Console.show(cell(id, 4) + cell(time, 20) + (details.isEmpty ? type : cell(type, 32) + details))
+        Console.show(cell(id, 4) + cell(time, 20) + (details.isEmpty ? type : cell(type, 36) + details))
     }
 }
 

@@ -11,7 +11,8 @@ enum WorkflowInput {
             return try JSONText(text)
         } catch {
             let shown = text.count > 200 ? text.prefix(200) + "…" : text[...]
-            throw ValidationError("--input is not JSON: \(String(shown).escapingControls())\n  • \(error)")
+            let hint = text.first?.isLetter == true ? "\n  • A string needs double quotes: --input '\"text\"'" : ""
+            throw ValidationError("--input is not JSON: \(String(shown).escapingControls())\n  • \(error)\(hint)")
         }
     }
 

@@ -24,7 +24,9 @@ extension WorkflowCommands {
 
         @OptionGroup var target: RunTarget
         @Option(help: "The reset point.") var to = Point.failedStep
-        @Option(name: [.long, .customLong("event-id")], help: "Reset to this event, which ends a workflow task.")
+        @Option(
+            name: [.long, .customLong("event-id")],
+            help: "Reset to this event: the end of a workflow task, or a Swift step.")
         var event: Int64?
         @Flag(help: "Retry from the failed step even if completed steps must run again.") var allowRepeats = false
         @Option(help: "With --event or --to: drop these messages if they arrived after the point.")
@@ -75,19 +77,25 @@ extension WorkflowCommands {
         }
 
         /// Returns the event that ends the first or last completed workflow task, or else the first task that is scheduled.
+        /// A Swift run has no workflow tasks, so its first or last step counts.
         private func findTask(of run: Temporal.WorkflowExecution, _ client: ClusterClient) async throws(ClientFailure)
             -> Int64
         {
+            let steps: [Temporal.EventType] = [
+                .markerRecorded, .timerStarted, .activityTaskScheduled, .startChildWorkflowExecutionInitiated,
+            ]
             var (completed, scheduled): (Int64?, Int64?) = (nil, nil)
             try await client.readHistory(of: run, in: target.scope) { bytes throws(ClientFailure) in
                 guard let event = try? Temporal.HistoryEvent(decoding: bytes) else { return }
                 if event.eventType == .workflowTaskScheduled, scheduled == nil { scheduled = event.eventID + 1 }
-                if event.eventType == .workflowTaskCompleted, completed == nil || to == .lastTask {
+                let isPoint =
+                    scheduled == nil ? steps.contains(event.eventType) : event.eventType == .workflowTaskCompleted
+                if isPoint, completed == nil || to == .lastTask {
                     completed = event.eventID
                 }
             }
             if let point = completed ?? scheduled { return point }
-            throw ClientFailure("\(target.id) has no workflow task to reset to.").adding(
+            throw ClientFailure("\(target.id) has no workflow task or step to reset to.").adding(
                 "To start it again: \(shellCommand("workflow start" + typedConnectionFlags(), in: target.scope.name)) --like=\(target.id.shellQuoted)"
             )
         }

@@ -94,11 +94,16 @@ struct WorkflowView: Encodable {
     var cancelReason: String
     var checkpoints: [Checkpoint]
     var pendingActivities: [PendingActivityView]
+    var calls: [CallView]
     var memo, searchAttributes: [String: ActivityView.Value]
 
-    init(_ answer: DescribeWorkflowResponse, _ summary: SummaryView, _ activities: [PendingActivityView]) {
+    init(
+        _ answer: DescribeWorkflowResponse, _ summary: SummaryView, _ activities: [PendingActivityView],
+        _ calls: [CallView]
+    ) {
         self.summary = summary
         pendingActivities = activities
+        self.calls = calls
         memo = answer.memo.mapValues { ActivityView.Value(payload: $0) }
         searchAttributes = answer.searchAttributes.mapValues { ActivityView.Value(payload: $0) }
         input = answer.input.map(payloadText)

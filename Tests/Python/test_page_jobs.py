@@ -102,7 +102,7 @@ def test_a_start_has_the_same_options_by_button_and_by_command(tab, node):
         tab.open("workflows")
         act(
             tab, "Start a workflow", by, type="Order", queue=ODD, id=player.name, input='-1, {"a": 9007199254740993}', memo="to = Zoë\nn=1",
-            search_attribute="Customer=c7", execution_timeout="1.5 hours", attempts="4", retry_interval="500ms", non_retryable="A, B",
+            search_attribute="Customer=c7", execution_timeout="1.5 hours", attempts="4", retry_interval="500ms", non_retryable="A\nB",
             priority="1", fairness_key=ODD, summary=ODD, delay="1m", id_reuse="reject-duplicate",
         )
     found = started(players["button"])
@@ -153,7 +153,7 @@ def create_schedule(player):
         "exclude_calendar": [{"month": "12"}], "start_time": {"seconds": 4_000_000_001}, "jitter": {"seconds": 5},
     }
     schedule = {
-        "spec": spec, "action": {"start_workflow": player.start_request(**OPTIONS)},
+        "spec": spec, "action": {"start_workflow": player.start_request(**OPTIONS | {"retry_policy": {}})},
         "policies": {"keep_original_workflow_id": True, "pause_on_failure": True},
         "state": {"limited_actions": True, "remaining_actions": 9},
     }
@@ -167,6 +167,7 @@ def test_an_edit_of_a_schedule_changes_nothing_else(tab, player, by):
     tab.open("schedules", id=player.name)
     tab.begin("Edit…")
     times, memo = (tab.dialog.locator(f"[name={name}]").input_value() for name in ("times", "memo"))
+    assert times == "5 */10 6 L * Mon-Fri * # month end\n@every 1h30m/1m"
     fill(tab, times=f"{times}\n@every 2h", memo=f"{memo}\nnew=1", jitter="", pause_on_failure=False)
     tab.confirm(by)
     tab.shows("every 2 h")
@@ -198,8 +199,10 @@ def test_a_version_is_ramped_promoted_and_rolled_back(tab, player, by):
     tab.open("deployments")
     tab.main.get_by_role("link", name=by).click()
     for label, within, fields, routing in [
-        ("Ramp…", tab.row(ODD), {"percent": "12.5%"}, f"87.5 % to stable, 12.5 % to {ODD}"), ("Roll back…", None, {}, "100 % to stable"),
-        ("Promote…", tab.row(ODD), {}, f"100 % to {ODD}"), ("Roll back…", None, {}, "100 % to stable"),
+        ("Ramp…", tab.row(ODD), {"percent": "12.5%"}, f"87.5 % to version stable, 12.5 % to version {ODD}"),
+        ("Roll back…", None, {}, "100 % to version stable"),
+        ("Promote…", tab.row(ODD), {}, f"100 % to version {ODD}"),
+        ("Roll back…", None, {}, "100 % to version stable"),
     ]:
         act(tab, label, by, within, **fields)
         tab.shows(routing)
@@ -207,7 +210,7 @@ def test_a_version_is_ramped_promoted_and_rolled_back(tab, player, by):
     tab.begin("Promote…", tab.row(ODD))
     player.call("SetWorkerDeploymentCurrentVersion", deployment_name=by, build_id="older")
     tab.confirm()
-    tab.shows("Nothing was changed", "No worker of this version", within=tab.dialog)
+    tab.shows("Nothing was changed", "No worker of version", within=tab.dialog)
 
 
 @by_both

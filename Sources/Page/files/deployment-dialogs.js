@@ -17,7 +17,7 @@ const CHECKED_QUEUE_COUNT_MAX = 5;
 const PINNED = "Pinned workflows stay on their version.";
 
 /** @param {string} build */
-export const buildText = (build) => build || "unversioned workers";
+export const buildText = (build) => (build ? `version ${build}` : "unversioned workers");
 
 /** @param {Temporal.deployment.RoutingConfig} config @returns {Routing} */
 export const routingOf = (config = {}) => ({
@@ -54,9 +54,9 @@ async function workerWarning(deploymentName, buildId) {
   for (const { name, type } of queues.slice(0, CHECKED_QUEUE_COUNT_MAX)) {
     const { pollers = [] } = await call("DescribeTaskQueue", { namespace, taskQueue: { name }, taskQueueType: type });
     if (pollers.some(({ deploymentOptions: own }) => own?.deploymentName === deploymentName && own.buildId === buildId)) continue;
-    return `No worker of this version has polled the queue ${name} recently. Start one first, or its tasks will wait.`;
+    return `No worker of version ${buildId} has polled the queue ${name} recently. Start one first, or its tasks will wait.`;
   }
-  return queues.length ? "" : "No worker of this version has polled yet. Start one first.";
+  return queues.length ? "" : `No worker of version ${buildId} has polled yet. Start one first.`;
 }
 
 /** @param {unknown} error */
@@ -128,7 +128,7 @@ export function ramp(deployment, build) {
   const { ramping, percent } = routingOf(deployment.workerDeploymentInfo?.routingConfig);
   const examples = [1, 5, 10, 25, 50, 100].map((share) => [String(share), percentText(share)]);
   reroute(deployment, {
-    title: `Ramp ${clip(build, 80)}`,
+    title: `Ramp version ${clip(build, 80)}`,
     text: `Sends a share of new and auto-upgrading workflows to this version. ${PINNED}`,
     verb: "Set ramp",
     fields: [{ name: "percent", label: "Percentage", value: String(ramping === build ? percent : 10), examples }, FORCE],
@@ -140,7 +140,7 @@ export function ramp(deployment, build) {
 
 /** @param {Deployment} deployment @param {string} build */
 export const promote = (deployment, build) => reroute(deployment, {
-  title: `Promote ${clip(build, 80)}`,
+  title: `Promote version ${clip(build, 80)}`,
   text: `Makes this the current version, which gets new and auto-upgrading workflows. ${PINNED}`,
   verb: "Make current",
   fields: [FORCE],

@@ -77,7 +77,7 @@ function one(visit, deploymentName) {
 /** @param {NonNullable<Calls["ListWorkerDeployments"]["workerDeployments"]>[number]} summary */
 function row({ name: key, routingConfig, latestVersionSummary, createTime }) {
   const { current, ramping, percent = 0 } = routingOf(routingConfig);
-  return { key, cells: [id(key, href("deployments", { id: key })), name(buildText(current)),
+  return { key, cells: [id(key, href("deployments", { id: key })), name(current || "none"),
     ramping !== undefined && name(`${percentText(percent)} to ${buildText(ramping)}`),
     name(latestVersionSummary?.deploymentVersion?.buildId), when(createTime)] };
 }

@@ -6,7 +6,7 @@ import { clip } from "./format.js";
 import { empty, heading, name, Pages, runState, stamp, table } from "./parts.js";
 import { refresh } from "./visit.js";
 
-const COLUMNS = ["Status", "Operation id.main", "Endpoint", "Waiting for.wide", "Started.number", "Actions"];
+const COLUMNS = ["Status", "Operation id.main", "Endpoint.target", "Waiting for.wide", "Started.number", "Actions"];
 
 /** @param {"Cancel" | "Terminate"} verb @param {OperationInfo} operation */
 const action = (verb, { operationId = "", runId }) => actionButton(verb, () => openAction({

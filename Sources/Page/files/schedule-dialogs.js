@@ -34,7 +34,7 @@ const TIMES = {
   flag: "cron",
   field: {
     name: "times", label: "Times", isLines: true, isOptional: true, hint: "none: it runs only when you trigger it",
-    help: "On each line a cron expression (minute, hour, day, month, weekday), or @every and an interval.",
+    help: "One per line: cron (minute, hour, day, month, weekday), or @every and an interval.",
     examples: [["@every 15m", "Every 15 min"], ["0 * * * *", "Hourly"], ["0 6 * * *", "Daily"], ["0 6 * * MON-FRI", "Weekdays"],
       ["0 6 1 * *", "Monthly"]],
   },
@@ -92,6 +92,16 @@ function scheduleFlags(form, values) {
   return { clear: [...clear], ...flags, "no-pause-on-failure": flags["pause-on-failure"] === false };
 }
 
+/**
+ * The node names the field of its API, whereas the user knows those of the form.
+ * @param {Schedule} schedule @returns {(error: Error) => never}
+ */
+const nameField = ({ spec: { cronString = [] } = {} }) => (error) => {
+  error.message = error.message.replace("timezone_name", "Time zone")
+    .replace(/cron_string\[(\d+)\]/, (_, at) => `Times, "${clip(cronString[at] ?? "", 60)}"`);
+  throw error;
+};
+
 export function createSchedule() {
   const form = scheduleForm({}, true);
   openAction({
@@ -103,7 +113,7 @@ export function createSchedule() {
       const schedule = form.apply(values);
       workflowOf(schedule).workflowId ||= values.id;
       dropEmptyRetries(workflowOf(schedule));
-      await send("CreateSchedule", { scheduleId: values.id, schedule, requestId });
+      await send("CreateSchedule", { scheduleId: values.id, schedule, requestId }).catch(nameField(schedule));
       location.hash = href("schedules", { id: values.id });
       return "The schedule is created.";
     },
@@ -139,8 +149,8 @@ export function editSchedule(scheduleId, { schedule: original = {}, conflictToke
       if (!form.changed(values).length) return "Nothing was changed.";
       // The remaining runs count down without a new conflict token, so the copy from the opening of the dialog would add runs.
       const schedule = form.apply(values, (await describe()).schedule);
-      dropEmptyRetries(workflowOf(schedule));
-      await send("UpdateSchedule", { namespace, scheduleId, schedule, conflictToken, requestId }).catch(explain);
+      if (form.changed(values).some(({ field }) => field.section === "Retries")) dropEmptyRetries(workflowOf(schedule));
+      await send("UpdateSchedule", { namespace, scheduleId, schedule, conflictToken, requestId }).catch(explain).catch(nameField(schedule));
       return "The schedule is saved.";
     },
   });

@@ -10,22 +10,38 @@ const DAYS = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
  */
 const cronField = (ranges = [], size = Infinity, names = []) => ranges.map(({ start = 0, end = 0, step = 1 }) => {
   const [first, last] = [start, end].map((value) => names[value] ?? String(value));
-  return (end - start + 1 >= size ? "*" : end > start ? `${first}-${last}` : first) + (step > 1 && end > start ? `/${step}` : "");
+  return (end - start + 1 >= size ? "*" : end > start || step > 1 ? `${first}-${last}` : first) + (step > 1 ? `/${step}` : "");
 }).join(",") || "*";
 
 /** @param {Calendar} calendar */
 const cronFields = (calendar) => [cronField(calendar.second, 60), cronField(calendar.minute, 60), cronField(calendar.hour, 24),
   cronField(calendar.dayOfMonth, 31), cronField(calendar.month, 12), cronField(calendar.dayOfWeek, 7, DAYS), cronField(calendar.year)];
 
+/** The day, month and year of the calendars in which a node stores `L`, the last day of each month. */
+const LAST_DAYS = ["31 1,3,5,7,8,10,12 *", "30 4,6,9,11 *", "29 2 *", "28 2 2001-2100/4,2002-2100/4,2003-2100/4,2100-2100/4"];
+
+/**
+ * The fields of each calendar. Those that together mean `L` all get the fields that the user wrote.
+ * @param {Calendar[]} calendars
+ */
+function foldedFields(calendars) {
+  const all = calendars.map(cronFields);
+  all.forEach(([second, minute, hour, , , weekday], at) => {
+    const on = (/** @type {string[]} */ [day, month, year]) => [second, minute, hour, day, month, weekday, year];
+    const isLast = LAST_DAYS.every((date, next) => all[at + next]?.join(" ") === on(date.split(" ")).join(" "));
+    if (isLast) all.fill(on(["L", "*", "*"]), at, at + LAST_DAYS.length);
+  });
+  return all;
+}
+
 /** @param {string[]} fields */
 const cronText = (fields) => (fields[0] === "0" && fields[6] === "*" ? fields.slice(1, 6) : fields).join(" ");
 
 /**
  * In words if it is simple, otherwise as a cron string.
- * @param {Calendar} calendar
+ * @param {string[]} fields
  */
-function calendarText(calendar) {
-  const fields = cronFields(calendar);
+function calendarText(fields) {
   const [, minute, hour, days] = /^0 (\d+) (\d+) \* \* ([^ /]+) \*$/.exec(fields.join(" ")) ?? [];
   if (days) return `${days === "*" ? "daily" : days} at ${hour.padStart(2, "0")}:${minute.padStart(2, "0")}`;
   return cronText(fields);
@@ -43,31 +59,31 @@ function intervalText(text) {
 
 /** @param {Spec | undefined} spec */
 export function times({ structuredCalendar = [], interval = [], excludeStructuredCalendar = [], timezoneName } = {}) {
-  const calendars = structuredCalendar.map((calendar) => `${calendarText(calendar)} ${timezoneName ?? "UTC"}`);
+  const calendars = foldedFields(structuredCalendar).map((one) => `${calendarText(one)} ${timezoneName ?? "UTC"}`);
   const intervals = interval.map((one) =>
     `every ${intervalText(one.interval)}${span(one.phase) ? `, offset by ${intervalText(one.phase)}` : ""}`);
-  const excluded = excludeStructuredCalendar.map((one) => `not ${calendarText(one)}`);
-  return [...calendars, ...intervals, ...excluded].join("; ") || "only when triggered";
+  const excluded = foldedFields(excludeStructuredCalendar).map((one) => `not ${calendarText(one)}`);
+  return [...new Set([...calendars, ...intervals, ...excluded])].join("; ") || "only when triggered";
 }
 
-/** @param {Calendar} calendar */
-const calendarLine = (calendar) => cronText(cronFields(calendar)) + (calendar.comment ? ` # ${calendar.comment}` : "")
-  .replace(/\s+/g, " ").trimEnd();
+/** @param {Calendar[]} calendars */
+const calendarLines = (calendars = []) => foldedFields(calendars)
+  .map((fields, at) => [cronText(fields), calendars[at].comment?.replace(/\s+/g, " ").trim()].filter(Boolean).join(" # "));
 
 /** @param {Temporal.schedule.IntervalSpec} interval */
 const intervalLine = ({ interval, phase }) => `@every ${durationText(interval)}${span(phase) ? `/${durationText(phase)}` : ""}`;
 
 /** @param {Spec} spec */
 export const timeLines = ({ structuredCalendar = [], interval = [] } = {}) =>
-  [...structuredCalendar.map(calendarLine), ...interval.map(intervalLine)];
+  [...new Set(calendarLines(structuredCalendar)), ...interval.map(intervalLine)];
 
 /**
  * A line that is unchanged keeps its calendar or interval, which can be more exact than its text.
  * @param {Spec} spec @param {string[]} lines
  */
 export function setTimes(spec, lines) {
-  const before = timeLines(spec);
-  spec.structuredCalendar = spec.structuredCalendar?.filter((calendar) => lines.includes(calendarLine(calendar)));
+  const [before, own] = [timeLines(spec), calendarLines(spec.structuredCalendar)];
+  spec.structuredCalendar = spec.structuredCalendar?.filter((_, at) => lines.includes(own[at]));
   spec.interval = spec.interval?.filter((interval) => lines.includes(intervalLine(interval)));
   spec.cronString = lines.filter((line) => !before.includes(line));
 }

@@ -45,6 +45,8 @@ const scheduleState = (isPaused) => (isPaused ? state("ended", "Paused") : state
 /** @param {Calls["DescribeSchedule"]} description */
 function settings({ schedule: { spec = {}, policies = {}, state: progress = {}, action } = {}, info = {} }) {
   const workflow = action?.startWorkflow;
+  const next = info.futureActionTimes?.slice(0, 3).map((time) => h("div", stamp(time)));
+  const zone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
   const counts = {
     started: info.actionCount, skipped: info.overlapSkipped, missed: info.missedCatchupWindow, dropped: info.bufferDropped,
     waiting: info.bufferSize,
@@ -53,7 +55,7 @@ function settings({ schedule: { spec = {}, policies = {}, state: progress = {}, 
     Notes: progress.notes,
     Times: [times(spec), spec.startTime && `, from ${utcText(spec.startTime)}`, spec.endTime && `, until ${utcText(spec.endTime)}`],
     Jitter: durationText(spec.jitter),
-    "Next runs": !progress.paused && (info.futureActionTimes?.slice(0, 3).map((time) => h("div", stamp(time))) ?? "none"),
+    "Next runs": !progress.paused && (next ? [next, zone !== (spec.timezoneName ?? "UTC") && muted(`in your time zone, ${zone}`)] : "none"),
     "Remaining runs": progress.limitedActions && count(progress.remainingActions),
     Starts: [workflow?.workflowType?.name, muted(" in the queue "), workflow?.taskQueue?.name],
     Input: payloads(workflow?.input),
@@ -116,7 +118,7 @@ export function schedules(visit) {
     const page = await visit.call("ListSchedules", { maximumPageSize: 50, nextPageToken: pages.token });
     pages.next = page.nextPageToken ?? "";
     content = () => [heading("Schedules", actionButton("Create a schedule", createSchedule)), page.schedules
-      ? table("schedules", ["State", "Schedule.main", "Starts", "Times.wide", "Last run", "Next.number", "Actions"],
+      ? table("schedules", ["State", "Schedule.main", "Starts", "Times.wide", "Last run.titled", "Next.number", "Actions"],
         page.schedules.map(row))
       : empty("No schedules", h("p", "A schedule starts a workflow at set times, such as every Monday at 06:00.")),
     pages.buttons()];

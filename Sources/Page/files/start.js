@@ -58,6 +58,7 @@ function open(heading, original, like) {
     command(values) {
       const { flags, emptied } = form.flags(values);
       if (emptied.length) throw new NoCommand(`No raftoral command copies a run without its ${labelsOf(emptied).toLowerCase()}.`);
+      if (like && !values["run-timeout"]) flags["run-timeout"] = flags["execution-timeout"];
       return command("raftoral workflow start", like ? { ...like, ...flags } : withoutSwiftQueue(flags));
     },
     async perform(values, requestId) {
@@ -86,7 +87,9 @@ export function startAgain(workflowId, { workflowExecutionStartedEventAttributes
   ].filter(Boolean).join(" ");
   open({ title: `Start ${clip(workflowId ?? "", 80)} again`, text }, {
     workflowId, workflowType, input, header, memo, retryPolicy, cronSchedule, priority, versioningOverride, userMetadata,
-    workflowExecutionTimeout, workflowRunTimeout, workflowTaskTimeout,
+    workflowExecutionTimeout, workflowTaskTimeout,
+    // The node has derived an equal run timeout. A copy of it would defeat a longer execution timeout.
+    workflowRunTimeout: workflowRunTimeout === workflowExecutionTimeout ? undefined : workflowRunTimeout,
     taskQueue: { name: first.taskQueue?.name },
     searchAttributes: attributes.length ? { indexedFields: Object.fromEntries(attributes) } : undefined,
   }, { like: workflowId, "like-run": runId ?? first.originalExecutionRunId });

@@ -17,9 +17,8 @@ const NOTE = {
   field: { isHalf: false },
 };
 
-const names = (text = "") => lines(text.replaceAll(",", "\n"));
 /** @type {Format<string[]>} */
-const NAMES = { show: (value = []) => value.join(", "), parse: names, words: names };
+const NAMES = { show: (value = []) => value.join("\n"), parse: lines, words: lines, field: { isLines: true } };
 
 /** @type {Format<Temporal.workflow.VersioningOverride>} */
 const VERSION = {
@@ -133,7 +132,7 @@ export function furtherOptions(workflow) {
     retry("initialInterval", DURATION, "retry-interval", "Initial interval", { hint: "1s" }),
     retry("maximumInterval", DURATION, "retry-max-interval", "Maximum interval", { hint: "100 times the initial interval" }),
     retry("nonRetryableErrorTypes", NAMES, "non-retryable", "Non-retryable errors",
-      { isHalf: false, hint: "CardDeclined, ValueError", help: "If this whole section is empty, a failed workflow is not retried." }),
+      { isHalf: false, hint: "One error type per line", help: "If this whole section is empty, a failed workflow is not retried." }),
     priority("priorityKey", number(1, 5), "priority", "Priority", { hint: "3 (1 is first, 5 is last)" }),
     within(ROUTING, (all) => all)("versioningOverride", VERSION, "pinned-version", "Pinned version", { hint: "deployment.build" }),
     priority("fairnessKey", TEXT, "fairness-key", "Fairness key"),

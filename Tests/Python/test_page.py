@@ -344,11 +344,6 @@ def test_a_problem_of_the_overview_is_retried_as_a_batch_job(tab, player, by):
 def test_selected_runs_and_all_of_a_filter_get_batch_jobs(tab, player, by):
     def run_job(action, count, **fields):
         tab.begin(action, reason=f"{action} {player.name}", **fields)
-        if action == "Reset":
-            # These runs have no fault, so no point is proposed.
-            tab.shows("2 workflows will be left unchanged", within=tab.dialog)
-            expect(tab.dialog.locator("button.primary")).to_be_disabled()
-            tab.dialog.get_by_label("Reset to").select_option("last")
         tab.shows(f"This acts on {count} {'workflow' if action == 'Reset' else 'running workflow'}", within=tab.dialog)
         tab.confirm(by)
         if by == "command":

@@ -48,12 +48,15 @@ def fail_attempt(player, **info):
     return failure
 
 
-def fail_second_step(player):
+def fail_second_step(player, compensates=False):
     player.run(player.schedule())
     player.call("RespondActivityTaskCompleted", task_token=player.activity_task().task_token)
     player.complete(player.task(), player.schedule("b", activity_type={"name": "Charge"}))
     step = {"scheduled_event_id": 11, "activity_type": {"name": "Charge"}}
     failure = {"message": "Activity task failed", "activity_failure_info": step, "cause": fail_attempt(player, non_retryable=True)}
+    if compensates:
+        player.complete(player.task(), player.schedule("c", activity_type={"name": "Unpack"}))
+        player.call("RespondActivityTaskCompleted", task_token=player.activity_task().task_token)
     player.complete(player.task(), command("fail_workflow_execution", failure=failure))
 
 
@@ -97,6 +100,19 @@ def test_a_failed_run_is_retried_from_its_failed_step(tab, player, view, by):
     tab.confirm(by)
     kinds = [event.WhichOneof("attributes") for event in player.task().history.events]
     assert "activity_task_completed_event_attributes" in kinds and "activity_task_failed_event_attributes" not in kinds
+
+
+def test_a_run_that_has_compensated_is_retried_only_on_request(tab, player):
+    fail_second_step(player, compensates=True)
+    for view, parameters in ("run", {"id": player.name}), ("overview", {}):
+        tab.open(view, ns=player.namespace, **parameters)
+        tab.begin("Retry from the failed step…")
+        tab.shows("allow repeats", within=tab.dialog)
+        expect(tab.dialog.locator("button.primary")).to_be_disabled()
+        tab.dialog.get_by_label("Allow repeats").check()
+        tab.shows("Unpack (activity, already completed)", "--allow-repeats", within=tab.dialog)
+    tab.confirm()
+    assert len(player.task().history.events) == 12
 
 
 @by_both

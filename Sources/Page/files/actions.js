@@ -97,7 +97,7 @@ export const currentDetails = ({ run }) => openAction({
   async perform() {
     const { queryResult } = await send("QueryWorkflow", { execution: run, query: { queryType: METADATA_QUERY } });
     const metadata = payloadValue(queryResult?.payloads?.[0]);
-    return h("p.prose", metadata ? String(metadata.currentDetails || "The workflow has not set any details.") : listText(queryResult));
+    return h("p.plan.prose", metadata ? String(metadata.currentDetails || "The workflow has not set any details.") : listText(queryResult));
   },
 });
 

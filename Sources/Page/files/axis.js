@@ -39,7 +39,7 @@ function gapWidthMax(gaps) {
 }
 
 /**
- * Positions run from 0 to 1. Ticks are at round times, and at the end of each shortened gap.
+ * Positions run from 0 to 1. Ticks are at round times, and at the ends of each shortened gap.
  * @param {number[]} moments
  */
 export function axis(moments) {
@@ -62,6 +62,7 @@ export function axis(moments) {
     const [elapsed, to] = [times[at] - times[0], from + Math.min(gap, widthMax) / total];
     if (gap > widthMax) {
       cuts.push({ from, to });
+      if (to - from >= TICK_DISTANCE_MIN) addTick(from, elapsed);
       addTick(to, elapsed + gap);
     } else {
       for (let tick = Math.ceil(elapsed / step) * step; tick <= elapsed + gap; tick += step) addTick(from + (tick - elapsed) / total, tick);

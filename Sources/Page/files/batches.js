@@ -3,7 +3,7 @@ import { identity, REASON } from "./actions.js";
 import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { capital, clip, count, int, words } from "./format.js";
-import { dotted, empty, heading, id, link, Pages, state, when } from "./parts.js";
+import { dotted, empty, heading, id, link, muted, Pages, stamp, state } from "./parts.js";
 import { href, refresh } from "./visit.js";
 
 /** @param {string} jobId */
@@ -32,13 +32,14 @@ function row(job) {
     word === "running" ? state("open", "Running")
       : word === "failed" ? state("ended", "Stopped") : state(failed ? "failed" : "done", "Done"),
     h("div",
-      h("p", h("a.summary", { href: href("batches", { job: jobId }) }, title), " ", job.reason),
+      h("a.summary", { href: href("batches", { job: jobId }) }, title),
+      job.reason && h("p", muted("Reason: "), job.reason),
       h("p.progress", h("progress", { value: share, "aria-label": "Progress" }),
         `${count(done)} of ${count(total)} done`, failed > 0 && h("span.failed", `, ${count(failed)} failed`)),
       word === "completed" && done > 0 && /^Reset( workflow)?$/.test(title) &&
         h("p", "The new runs have started. If one fails or gets stuck again, the ", link(href("overview"), "overview"), " shows it."),
       h("p.meta", dotted(id(clip(jobId, 40)), query && id(query, href(list, { q: query })), job.identity && `by ${job.identity}`,
-        ["started ", when(job.startTime)]))),
+        ["started ", stamp(job.startTime)]))),
     h("div.buttons", word === "running" && actionButton("Stop", () => stop(jobId))));
 }
 

@@ -48,7 +48,9 @@ const KINDS = {
     title: "Change the options of activities",
     word: "update-activities",
     text: "This applies to the open activities of these workflows. An empty field leaves its option unchanged.",
-    fields: options.fields,
+    // With all fields unfolded, the count of workflows would be out of sight.
+    fields: options.fields.map((field) =>
+      (/^(start-to-close-timeout|attempts)$/.test(field.name) ? field : { ...field, section: "More options" })),
     flags: options.flags,
     operation: (values) => ({ updateActivityOptionsOperation: { ...activities(values), ...options.change(values) } }),
   },

@@ -26,7 +26,7 @@ export function missingRun(visit, execution) {
   })().then(shared.draw);
   return () => empty(`There is no such run in the namespace "${visit.namespace}"`,
     id(execution.workflowId),
-    found.map((namespace) => h("a.button.wraps", { href: runHref({ ...execution, namespace }) }, `Open it in "${namespace}"`)),
+    found.map((namespace) => h("a.button.wraps.found", { href: runHref({ ...execution, namespace }) }, `Open it in "${namespace}"`)),
     !found.length && h("p", !isDone ? "Searching the other namespaces…" : [
       missCount < others.length ? `Only ${count(missCount)} of the ${count(others.length)} other namespaces could be searched. `
         : missCount > 0 && "It is in no other namespace that you may read. ",

@@ -79,6 +79,13 @@ function headline(own, failures) {
   ];
 }
 
+/**
+ * A rise in failures is shown with its groups, so that the same runs do not get two rows.
+ * @param {Raftoral.FailureGroup[]} failures @param {Problem} problem
+ */
+const isSurgeOf = (failures, { reason, namespace, workflowTypes }) => reason === "WAIT_REASON_RUNS_FAIL" &&
+  failures.some((group) => group.namespace === namespace && group.workflowType === workflowTypes?.[0]);
+
 /** @param {Raftoral.NamespaceSummary} summary */
 const namespaceRow = ({ name: ns, runningCount, stuckCount, failedCount, problemCount }) => ({
   key: ns,
@@ -131,7 +138,9 @@ export function overview(visit) {
     const own = shared.overview;
     if (!own) return null;
     const others = currentOthers();
-    const [problems, failures] = [[...(own.problems ?? []), ...others.problems], [...(own.failures ?? []), ...others.failures]];
+    const [reported, failures] = [[...(own.problems ?? []), ...others.problems], [...(own.failures ?? []), ...others.failures]];
+    const surges = reported.filter((problem) => isSurgeOf(failures, problem));
+    const problems = reported.filter((problem) => !surges.includes(problem));
     const namespaces = [...(own.summary?.namespaces ?? [])].sort((a, b) =>
       int(b.stuckCount) - int(a.stuckCount) || int(b.problemCount) - int(a.problemCount) || int(b.failedCount) - int(a.failedCount));
     return [
@@ -140,6 +149,7 @@ export function overview(visit) {
       Boolean(own.omittedProblemCount) &&
         h("p", link(href("workflows", { status: "Stuck" }), plural(own.omittedProblemCount, "more problem"))),
       failures.length > 0 && [h("h2", "Failed workflows ", muted("grouped by failure, and not retried yet")),
+        surges.map(({ summary, query, namespace: ns }) => h("p.surge.stuck", link(href("workflows", { q: query, ns }), summary))),
         folded("group", failures, (shown) => h("ul.problems.failures", { steady: true }, shown.map(failureRow)))],
       Boolean(own.omittedFailureCount) &&
         h("p", link(href("workflows", { status: "Failed" }), plural(own.omittedFailureCount, "more group"))),

@@ -3,7 +3,7 @@ import { identity, REASON, runCommand, shortId } from "./actions.js";
 import { asCallError, call } from "./api.js";
 import { countRuns, Lookup, openJob, scope } from "./batch-dialog.js";
 import { closeDialog, command, openAction, send, showDialog } from "./dialog.js";
-import { h } from "./dom.js";
+import { find, h } from "./dom.js";
 import { and, clip, count, int, plural } from "./format.js";
 import { button, facts, id, muted } from "./parts.js";
 import { route, runHref } from "./visit.js";
@@ -94,7 +94,9 @@ export async function reset(subject, chosen) {
   const placeholder = document.querySelector(".planning");
   const proposal = await planRepair(target).catch((error) => ({ obstacle: asCallError(error).message }));
   // The user may have closed the dialog, or opened another.
-  if (placeholder?.closest("dialog[open]")) openReset(subject, target, proposal, chosen);
+  if (!placeholder?.closest("dialog[open]")) return;
+  openReset(subject, target, proposal, chosen);
+  find("dialog select").focus();
 }
 
 /** @param {Subject} subject @param {Target} target @param {Raftoral.RepairPlan} proposal @param {number} [chosen] */

@@ -82,7 +82,7 @@ function about({ subject, info, history, isWhole }) {
   // The server sets this attribute on every run.
   const attributes = Object.entries(info.searchAttributes?.indexedFields ?? {}).filter(([key]) => key !== "BuildIds");
   return h("div.about", facts({
-    "Run id": id(subject.run.runId),
+    "Run id": h("code", subject.run.runId),
     Started: stamp(info.startTime),
     Ended: stamp(info.closeTime),
     Timeouts: timeouts.length > 0 && dotted(...timeouts),

@@ -12,7 +12,7 @@ const EDGE_ROW_COUNT = 50;
 const FURTHER_ROW_COUNT = 200;
 /** @type {Record<Tone, string>} */
 const TONE_WORDS = { open: "open", done: "done", failed: "failed", stuck: "failing", ended: "ended", message: "received", note: "" };
-const LEGEND = { queued: "in the queue", work: "running", retries: "earlier attempts", timer: "timer", cut: "long wait, drawn shorter" };
+const LEGEND = { queued: "queue time", work: "execution time", retries: "earlier attempts", timer: "timer", cut: "long wait, shortened" };
 
 /** @param {Step} step */
 const searchText = (step) => [step.name, step.note, metadataText(step.summary), step.childId, step.execution?.workflowId,
@@ -194,7 +194,7 @@ export function timeline(all, folds, { path = "", search = "", pending = [], ext
   });
   if (!entries.length) return h("p.muted", search ? "No step contains this text." : "Loading…");
   const bars = entries.flatMap((found) => ("step" in found ? pieces(found.step, time) : []));
-  const scale = axis([all[0].start, ...bars.flatMap(({ from, to }) => [from, to])]);
+  const scale = axis([all[0].start, ...(path || all.at(-1)?.kind === "end" ? [] : [time]), ...bars.flatMap(({ from, to }) => [from, to])]);
   return h("ol.steps", { "--grid": grid(scale) },
     h("li.axis", muted(plural(steps.length, "step")), h("span.since", "Time since the start"),
       h("span.ticks", scale.ticks.map(({ at, text }) => h("span", { "--from": at }, text))), h("span.took", "Duration")),

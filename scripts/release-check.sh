@@ -93,6 +93,11 @@ bounds() {
     make build && python=$(scripts/venv.sh) || return
     RAFTORAL=.build/release/raftoral RAFTORAL_BOUNDS=1 "$python" -m pytest -q Tests/Python/test_namespace_limits.py
 }
+tutorials() {
+    local python
+    make build && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_LONG_TUTORIALS=1 "$python" -m pytest -q Tests/Python/test_tutorials.py
+}
 address() { make test-asan; }
 thread() { make test-tsan; }
 # Whether they run, not what they measure.
@@ -106,7 +111,7 @@ tenants() { make bench-tenants; }
 exports() { make bench-import; }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples simulate models kills churn cold equal temporal moving everything promotion failover kubernetes ui seaweedfs jwt login cutover bounds address thread benchmarks tenants exports soak)
+all=(dist packages cluster versions migration examples tutorials simulate models kills churn cold equal temporal moving everything promotion failover kubernetes ui seaweedfs jwt login cutover bounds address thread benchmarks tenants exports soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -86,6 +86,15 @@ final class AccessTests: XCTestCase {
         }
     }
 
+    func test_commasSeparateRolesButNeverTurnANamespaceIntoARole() throws {
+        XCTAssertEqual(
+            try AccessPolicy(parsing: "cert ada Operator,worker reader:A,admin:B ; admin"),
+            try AccessPolicy(parsing: "cert ada operator worker reader:A admin:B"))
+        let access = AccessControl(AccessControl.Rules(policy: try AccessPolicy(parsing: "cert ada reader:shop,admin")))
+        XCTAssertNotNil(
+            access.refusal(of: caller(ClusterServicePath.beginBackup, names: ["ada"]), needing: .admin, in: .any))
+    }
+
     func test_aRoleForOneNamespaceHoldsOnlyThere() throws {
         let text = "cert ada operator:shop reader:bank\ncert bob operator\ncert eve operator:shop@VariableService"
         let access = AccessControl(AccessControl.Rules(policy: try AccessPolicy(parsing: text)))

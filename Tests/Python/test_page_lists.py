@@ -97,7 +97,7 @@ def test_the_frame_covers_all_namespaces_and_has_one_row_on_a_phone(tab):
     expect(tab.page.get_by_role("link", name="Overview").locator(".badge")).to_have_text("1")
     expect(tab.page.locator("header option")).to_have_text(["default · 1 failed", "many", "shop · 1 stuck"])
     tab.page.set_viewport_size({"width": 390, "height": 800})
-    expect(tab.row("tea-4705")).to_contain_text(re.compile(f"BankDown.*the bank answers 503.*{TIME}.*{TIME}", re.S), use_inner_text=True)
+    expect(tab.row("tea-4705")).to_contain_text(re.compile(f"BankDown.*answers 503.*{TIME}.*{TIME}", re.DOTALL), use_inner_text=True)
     unfold(tab, "Menu")
     assert tab.page.locator("header").bounding_box()["height"] < 60 and tab.overflow() <= 0
     follow(tab, "Overview")

@@ -195,6 +195,10 @@ static const uint8_t file_sign_in_js[] = {
 #embed "files/sign-in.js"
 };
 
+static const uint8_t file_standalone_search_js[] = {
+#embed "files/standalone-search.js"
+};
+
 static const uint8_t file_start_js[] = {
 #embed "files/start.js"
 };
@@ -280,6 +284,7 @@ static const raftoral_page_file files[] = {
     {"schedules.js", file_schedules_js, sizeof file_schedules_js},
     {"session.js", file_session_js, sizeof file_session_js},
     {"sign-in.js", file_sign_in_js, sizeof file_sign_in_js},
+    {"standalone-search.js", file_standalone_search_js, sizeof file_standalone_search_js},
     {"start.js", file_start_js, sizeof file_start_js},
     {"steps.js", file_steps_js, sizeof file_steps_js},
     {"timeline.js", file_timeline_js, sizeof file_timeline_js},

@@ -217,7 +217,8 @@ def test_a_version_is_ramped_promoted_and_rolled_back(tab, player, by):
 def test_the_options_of_a_standalone_activity_are_changed_and_restored(tab, player, by):
     timeouts = {"start_to_close_timeout": {"seconds": 60}, "heartbeat_timeout": {"seconds": 5}}
     player.call("StartActivityExecution", activity_id=player.name, activity_type={"name": "a"}, task_queue=player.queue, **timeouts)
-    tab.open("activities", id=player.name)
+    tab.open("activities", q=player.name, last="24h")
+    tab.main.locator("tbody a").click()
     act(tab, "Change options…", by, heartbeat_timeout="", attempts="4", task_queue="other")
     tab.shows("queue other", "1m for one attemptRetriesat most 4 attempts")
     act(tab, "Change options…", by, restore=True)

@@ -4,8 +4,13 @@ import { changeActivityOptions, optionFacts } from "./activity-options.js";
 import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { clip, count, words } from "./format.js";
-import { empty, facts, failure, heading, id, link, muted, name, Pages, payloads, runState, stamp, table, when } from "./parts.js";
+import {
+  empty, explanation, facts, failure, heading, id, link, muted, name, Pages, payloads, runState, stamp, table, when,
+} from "./parts.js";
+import { standaloneSearch } from "./standalone-search.js";
 import { href, refresh } from "./visit.js";
+
+const COLUMNS = ["Status", "Activity id.main", "Type", "Waiting for.wide", "Started.number", "Ended.number"];
 
 /** The method, the effect and the confirmation of each action. */
 const ACTIONS = /** @type {const} */ ({
@@ -44,8 +49,9 @@ const details = ({ info = {}, input, outcome }, wait) => [
     !outcome && h("div.buttons", action(/PAUSE/.test(info.runState ?? "") ? "Unpause" : "Pause", info),
       actionButton("Change options…", () => changeActivityOptions({ activityId: info.activityId, runId: info.runId }, optionsIn(info))),
       action("Reset", info), action("Cancel", info), action("Terminate", info))),
+  wait?.isStuck && h("div.notice.stuck", h("div", explanation(wait.summary), h("p", wait.remedy))),
   facts({
-    "Waiting for": wait && [wait.summary, " ", muted(wait.remedy ?? when(wait.untilMilliseconds))],
+    "Waiting for": wait && !wait.isStuck && [wait.summary, " ", muted(wait.remedy ?? when(wait.untilMilliseconds))],
     Type: [info.activityType?.name, muted(" in the queue "), info.taskQueue],
     Attempt: [count(info.attempt), muted(" ", words(info.runState, "STATE"), " ", info.lastWorkerIdentity)],
     ...optionFacts(optionsIn(info)),
@@ -59,7 +65,8 @@ const details = ({ info = {}, input, outcome }, wait) => [
 
 /** @type {View} */
 export function activities(visit) {
-  const [activityId, query] = [visit.parameter("id"), visit.parameter("q")];
+  const activityId = visit.parameter("id");
+  const { query, finder } = standaloneSearch(visit.parameter("q"), "ActivityId", "ActivityType = 'resize'");
   visit.title = activityId || "Activities";
   const pages = new Pages(refresh);
   /** @type {Calls["DescribeActivityExecution"] | undefined} */
@@ -80,18 +87,11 @@ export function activities(visit) {
     [rows, pages.next] = [page.executions ?? [], page.nextPageToken ?? ""];
   });
 
-  /** @param {Event} event */
-  function onsubmit(event) {
-    event.preventDefault();
-    location.hash = href("activities", { q: String(new FormData(/** @type {HTMLFormElement} */ (event.target)).get("q")) });
-  }
-
   return () => (activityId ? one && details(one, waits.get(one.info?.runId)) : [
     heading("Standalone activities", link(href("operations"), "Standalone Nexus operations")),
-    h("form", { role: "search", onsubmit },
-      h("input", { type: "search", name: "q", value: query, "aria-label": "Filter", placeholder: "A filter: ActivityType = 'resize'" })),
+    finder(),
     rows && (rows.length
-      ? table("activities", ["Status", "Activity id.main", "Type", "Waiting for.wide", "Started.number", "Ended.number"], rows.map((row) => ({
+      ? table("activities", COLUMNS, rows.map((row) => ({
         key: row.runId,
         cells: [runState(row.status, waits.get(row.runId)), id(row.activityId, href("activities", { id: row.activityId, run: row.runId })),
           name(row.activityType?.name), name(waits.get(row.runId)?.summary), stamp(row.scheduleTime), stamp(row.closeTime)],

@@ -49,11 +49,11 @@ const formerBuilds = ({ workerDeploymentInfo: info }) => (info?.versionSummaries
 async function workerWarning(deploymentName, buildId) {
   if (!buildId) return "New workflows will wait unless workers without a version are running.";
   const { namespace } = route();
-  const { versionTaskQueues: queues = [] } =
-    await call("DescribeWorkerDeploymentVersion", { namespace, deploymentVersion: { deploymentName, buildId } });
+  const version = await call("DescribeWorkerDeploymentVersion", { namespace, deploymentVersion: { deploymentName, buildId } });
+  const queues = version.versionTaskQueues ?? [];
   for (const { name, type } of queues.slice(0, CHECKED_QUEUE_COUNT_MAX)) {
-    const { pollers = [] } = await call("DescribeTaskQueue", { namespace, taskQueue: { name }, taskQueueType: type });
-    if (pollers.some(({ deploymentOptions: own }) => own?.deploymentName === deploymentName && own.buildId === buildId)) continue;
+    const { pollers } = await call("DescribeTaskQueue", { namespace, taskQueue: { name }, taskQueueType: type });
+    if (pollers?.some(({ deploymentOptions: own }) => own?.deploymentName === deploymentName && own.buildId === buildId)) continue;
     return `No worker of version ${buildId} has polled the queue ${name} recently. Start one first, or its tasks will wait.`;
   }
   return queues.length ? "" : `No worker of version ${buildId} has polled yet. Start one first.`;

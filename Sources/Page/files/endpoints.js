@@ -34,7 +34,7 @@ export function endpoints(visit) {
   return () => (all || isDenied) && [
     heading("Nexus endpoints", link(href("operations"), "Standalone Nexus operations")),
     isDenied ? empty("Endpoints belong to the whole cluster", h("p", "To see them, you need the role reader for all namespaces."))
-      : all?.length ? table("endpoints", ["Endpoint.main", "Target.target", "Description.wide", "Changed.number"], all.map(row))
+      : all?.length ? table("endpoints", ["Endpoint.main", "Target.target.titled", "Description.wide", "Changed.number"], all.map(row))
         : empty("No Nexus endpoints", h("p", "An endpoint lets workflows call a service in another namespace, or at a URL."),
           h("p", "An admin creates one with ", h("code", "raftoral endpoint create"), ".")),
     pages.buttons(),

@@ -59,7 +59,7 @@ export const number = (least, most = 2147483647, isWhole = true) => ({
 
 /**
  * The policies of an enum, by the words that commands take.
- * @template {string} Value @param {[Value, string][]} labels the default first @returns {Format<Value>}
+ * @template {string} Value @param {readonly (readonly [Value, string])[]} labels the default first @returns {Format<Value>}
  */
 export function policy(labels) {
   const word = (value = "") => value.replace(/^.*POLICY_/, "").replaceAll("_", "-").toLowerCase();

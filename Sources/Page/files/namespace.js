@@ -73,7 +73,7 @@ function settings({ namespaceInfo: info = {}, config = {} }) {
     "Cold storage": config.historyArchivalState === "ARCHIVAL_STATE_ENABLED"
       ? ["Runs are exported to ", h("code", config.historyArchivalUri),
         " before they are deleted. Search for a full workflow id to open one."]
-      : "Off. Runs are not exported before they are deleted.",
+      : "Off",
   });
 }
 

@@ -4,9 +4,10 @@ import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
 import { clip } from "./format.js";
 import { empty, heading, name, Pages, runState, stamp, table } from "./parts.js";
+import { standaloneSearch } from "./standalone-search.js";
 import { refresh } from "./visit.js";
 
-const COLUMNS = ["Status", "Operation id.main", "Endpoint.target", "Waiting for.wide", "Started.number", "Actions"];
+const COLUMNS = ["Status", "Operation id.main", "Endpoint.target", "Waiting for.wide.titled", "Started.number", "Actions"];
 
 /** @param {"Cancel" | "Terminate"} verb @param {OperationInfo} operation */
 const action = (verb, { operationId = "", runId }) => actionButton(verb, () => openAction({
@@ -24,7 +25,8 @@ const action = (verb, { operationId = "", runId }) => actionButton(verb, () => o
 /** @type {View} */
 export function operations(visit) {
   visit.title = "Operations";
-  const [query, pages] = [visit.parameter("q"), new Pages(refresh)];
+  const pages = new Pages(refresh);
+  const { query, finder } = standaloneSearch(visit.parameter("q"), "OperationId", "Endpoint = 'payments'");
   /** @type {OperationInfo[] | undefined} */
   let rows;
   /** @type {Map<string | undefined, Wait>} */
@@ -37,7 +39,7 @@ export function operations(visit) {
   });
   return () => [
     heading("Standalone Nexus operations"),
-    query && h("p.muted", query),
+    finder(),
     rows && (rows.length
       ? table("operations", COLUMNS, rows.map((row) => ({
         key: row.runId,

@@ -168,8 +168,8 @@ function period({ from, to }) {
 async function matchText(scheduleId, { startTime, endTime }) {
   // A backfill includes its start, and this list does not.
   const before = new Date(Date.parse(startTime) - 1000).toISOString();
-  const { startTime: times = [] } =
-    await call("ListScheduleMatchingTimes", { namespace: route().namespace, scheduleId, startTime: before, endTime });
+  const matches = await call("ListScheduleMatchingTimes", { namespace: route().namespace, scheduleId, startTime: before, endTime });
+  const times = matches.startTime ?? [];
   if (!times.length) return "The schedule has no times in this period, so nothing will start.";
   const [total, first] = [plural(times.length, "scheduled time"), utcText(times[0])];
   if (times.length >= MATCH_COUNT_MAX) return `At least ${total}, from ${first}.`;

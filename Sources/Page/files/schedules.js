@@ -97,7 +97,7 @@ function row({ scheduleId = "", info = {} }) {
     cells: [scheduleState(info.paused), id(scheduleId, href("schedules", { id: scheduleId })), name(info.workflowType?.name),
       name(times(info.spec)),
       last && link(runHref(last.startWorkflowResult), runState(last.startWorkflowStatus), " ", muted(when(last.actualTime))),
-      !info.paused && when(info.futureActionTimes?.[0]),
+      !info.paused && stamp(info.futureActionTimes?.[0]),
       h("div.buttons", scheduleButton(info.paused ? "Unpause" : "Pause", scheduleId), scheduleButton("Trigger", scheduleId))],
   };
 }

@@ -27,16 +27,16 @@ function startForm(original) {
     input, ...furtherOptions(whole),
     timing("workflowStartDelay", DURATION, "delay", "Delay", { hint: "none" }),
     timing("cronSchedule", TEXT, "cron", "Cron schedule", { hint: "0 6 * * MON" }),
-    reuse("workflowIdConflictPolicy", policy([
+    reuse("workflowIdConflictPolicy", policy(/** @type {const} */ ([
       ["WORKFLOW_ID_CONFLICT_POLICY_FAIL", "Do not start"],
       ["WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING", "Open the running one"],
       ["WORKFLOW_ID_CONFLICT_POLICY_TERMINATE_EXISTING", "Terminate it, then start"],
-    ]), "id-conflict", "By a running workflow"),
-    reuse("workflowIdReusePolicy", policy([
+    ])), "id-conflict", "By a running workflow"),
+    reuse("workflowIdReusePolicy", policy(/** @type {const} */ ([
       ["WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE", "Start a new run"],
       ["WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE_FAILED_ONLY", "Start unless it completed"],
       ["WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE", "Do not start"],
-    ]), "id-reuse", "By an ended workflow"),
+    ])), "id-reuse", "By an ended workflow"),
   ], original);
 }
 

@@ -134,7 +134,7 @@ extension WaitReason {
     fileprivate var plural: String {
         switch self {
         case .queued: "in queues"
-        case .workflowTask: "for their code"
+        case .workflowTask: "for workflow tasks"
         case .activity: "for activities"
         case .paused: "for paused activities"
         case .workflowPaused: "for the end of their pause"

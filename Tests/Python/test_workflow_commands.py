@@ -87,6 +87,9 @@ def test_a_start_has_all_options_and_a_copy_keeps_them(shop):
         lines = ["execution timeout 2h", "run timeout 1h", 'memo customer="Zoë"', "search attributes Total=12", 'input -1, "a,b"']
         assert shop(f"workflow describe {name}").splitlines()[-5:] == lines
     assert "go · input 7" in shop("workflow history first")
+    shop("workflow start --type T --task-queue idle --id short --execution-timeout 1h")
+    shop("workflow start --like short --id long --execution-timeout 3h")
+    assert "run timeout 3h" in shop("workflow describe long")
     shop("workflow pause second --reason test")
     assert [run["workflowID"] for run in shop.json("workflow list --status paused --since 1h")["workflows"]] == ["second"]
 

@@ -58,6 +58,8 @@ extension Temporal.StartWorkflowExecutionRequest {
             workflowTaskTimeout: start.workflowTaskTimeout, retryPolicy: start.retryPolicy,
             cronSchedule: start.cronSchedule, header: start.header, userMetadata: event.userMetadata,
             priority: start.priority, versioningOverride: start.versioningOverride)
+        // The cluster derives a missing run timeout from the execution timeout, which a flag may now raise.
+        if workflowRunTimeout == workflowExecutionTimeout { workflowRunTimeout = nil }
         if !start.memo.isEmpty { memo = try? Temporal.Memo(decoding: start.memo) }
         // The attributes that the cluster and the SDKs set describe the old run, such as the schedule that started it.
         let all = (try? Temporal.SearchAttributes(decoding: start.searchAttributes))?.indexedFields ?? [:]

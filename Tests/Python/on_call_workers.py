@@ -25,8 +25,9 @@ async def record(step: str) -> None:
     """Fails while a file with the name of the step exists."""
     if pathlib.Path(step).exists():
         raise ApplicationError("the card is declined", type="Declined", non_retryable=True)
-    with pathlib.Path(f"{activity.info().workflow_id}.steps").open("a") as steps:
-        print(step, file=steps)
+    log = pathlib.Path(f"{activity.info().workflow_id}.steps")
+    log.touch()
+    log.write_text(f"{log.read_text()}{step}\n")
 
 
 @workflow.defn

@@ -4,6 +4,11 @@ import RaftoralReactor
 
 /// A configuration file: lines of `NAME = VALUE`, below `[serve]`, `[dev]`, `[client]` or no heading.
 enum SettingsFile {
+    /// In the unquoted values of these settings, a semicolon is text and begins no comment.
+    private static let textSettings: Set = [
+        "data", "description", "details", "id", "input", "memo", "note", "notes", "query", "reason", "summary", "value",
+    ]
+
     static func read(_ path: String, namedBy source: String, _ mistakes: inout SettingsMistakes) throws(SettingsFailure)
         -> [Setting]
     {
@@ -37,7 +42,8 @@ enum SettingsFile {
                 if let earlier = sources[scope, default: [:]].updateValue(source, forKey: name) {
                     throw SettingsFailure("\(source): '\(name)' is set already, by \(earlier). Remove one of them.")
                 }
-                settings.append(Setting(name: name, values: try values(in: rest, source), scope: scope, source: source))
+                let values = try values(in: rest, commentMarks: textSettings.contains(name) ? "#" : "#;", source)
+                settings.append(Setting(name: name, values: values, scope: scope, source: source))
             } catch {
                 mistakes.add(error)
             }
@@ -72,7 +78,9 @@ enum SettingsFile {
     }
 
     /// `text`, `"text"`, `'text'` or `[text, "text"]`, and perhaps a comment.
-    private static func values(in text: Substring, _ source: String) throws(SettingsFailure) -> [String] {
+    private static func values(in text: Substring, commentMarks: String, _ source: String) throws(SettingsFailure)
+        -> [String]
+    {
         var rest = text
         var values: [String] = []
         // A bracket also begins an IPv6 address, which has its port behind it.
@@ -83,12 +91,12 @@ enum SettingsFile {
                 rest = rest.dropFirst().trimmed
                 if rest.first == "]" { break }
                 guard !rest.isEmpty else { break }
-                values.append(try value(&rest, endingAt: ",]", source))
+                values.append(try value(&rest, endingAt: ",]", commentMarks, source))
             } while rest.first == ","
             guard rest.first == "]" else { throw SettingsFailure("\(source): write the list on one line: [a, b].") }
             rest = rest.dropFirst().trimmed
         } else {
-            values = [try value(&rest, endingAt: "", source)]
+            values = [try value(&rest, endingAt: "", commentMarks, source)]
         }
         guard rest.first?.beginsComment != false else {
             throw SettingsFailure("\(source): only a comment may follow the value, and it begins with #.")
@@ -100,9 +108,9 @@ enum SettingsFile {
     }
 
     private static func value(
-        _ rest: inout Substring, endingAt ends: String, _ source: String
+        _ rest: inout Substring, endingAt ends: String, _ commentMarks: String, _ source: String
     ) throws(SettingsFailure) -> String {
-        guard let first = rest.first, !first.beginsComment else { return "" }
+        guard let first = rest.first, !commentMarks.contains(first) else { return "" }
         guard !"“”„‘’«".contains(first) else {
             throw SettingsFailure("\(source): \(first) is a typographic quote. Write \" instead, or no quotes.")
         }
@@ -114,7 +122,8 @@ enum SettingsFile {
             return String(rest[..<end].dropFirst())
         }
         let end = rest.indices.first { index in
-            ends.contains(rest[index]) || rest[index].beginsComment && rest[..<index].last?.isWhitespace == true
+            ends.contains(rest[index])
+                || commentMarks.contains(rest[index]) && rest[..<index].last?.isWhitespace == true
         }
         defer { rest = rest[(end ?? rest.endIndex)...] }
         return String(rest[..<(end ?? rest.endIndex)].trimmed)

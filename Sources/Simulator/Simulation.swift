@@ -134,11 +134,14 @@ final class Simulation {
         statistics.leaders = checker.leaderCount
         statistics.installedSnapshots = checker.installedSnapshotCount
         statistics.workerLives = workers?.lifeCount ?? 0
+        var tails = members.map { ($0.host, $0.log.tail) }
+        tails += clients.map { ($0.host, $0.log.tail) }
+        tails += workers?.tails ?? []
+        tails += scenarios?.tails ?? []
+        tails.append(("ops", operators.log.tail))
         let outcome = SimulationOutcome(
             seed: options.seed, violation: checker.violation, traceHash: world.traceHash, stepCount: world.stepCount,
-            virtualTime: world.now, statistics: statistics, schedule: schedule,
-            tails: members.map { ($0.host, $0.log.tail) } + clients.map { ($0.host, $0.log.tail) }
-                + (workers?.tails ?? []) + (scenarios?.tails ?? []) + [("ops", operators.log.tail)])
+            virtualTime: world.now, statistics: statistics, schedule: schedule, tails: tails)
         dismantle()
         return outcome
     }

@@ -70,7 +70,11 @@ extension StandaloneActivityRun {
         let (listed, options, own) = (activityListInfo, activity.attributes, run.standaloneActivity)
         let isBetweenAttempts = run.isRunning && activity.runState == .scheduled
         let closeTimeout = options.scheduleToCloseTimeout.milliseconds
-        return .init(
+        let expiry = closeTimeout == 0 ? 0 : activity.scheduledMilliseconds + closeTimeout
+        let retryInterval = Temporal.Duration(
+            milliseconds: max(0, activity.attemptMilliseconds - activity.endedMilliseconds))
+        let startDelay = run.state.executionMilliseconds - run.state.startedMilliseconds
+        return Temporal.ActivityExecutionInfo(
             activityID: listed.activityID, runID: listed.runID, activityType: listed.activityType,
             status: listed.status,
             runState: run.isRunning ? activity.runState : .unspecified, taskQueue: listed.taskQueue,
@@ -80,16 +84,15 @@ extension StandaloneActivityRun {
             retryPolicy: options.retryPolicy, lastHeartbeatTime: .at(own.heartbeatMilliseconds),
             lastStartedTime: .at(activity.startedMilliseconds), attempt: activity.attempt,
             executionDuration: listed.executionDuration, scheduleTime: listed.scheduleTime,
-            expirationTime: closeTimeout == 0 ? nil : .at(activity.scheduledMilliseconds + closeTimeout),
+            expirationTime: .at(expiry),
             closeTime: listed.closeTime, lastWorkerIdentity: activity.identity,
-            currentRetryInterval: isBetweenAttempts && activity.attempt > 1
-                ? .init(milliseconds: max(0, activity.attemptMilliseconds - activity.endedMilliseconds)) : nil,
+            currentRetryInterval: isBetweenAttempts && activity.attempt > 1 ? retryInterval : nil,
             lastAttemptCompleteTime: .at(activity.endedMilliseconds),
             nextAttemptScheduleTime: isBetweenAttempts && !activity.isQueued ? .at(activity.attemptMilliseconds) : nil,
             priority: options.priority ?? [], stateTransitionCount: run.state.transitionCount,
             searchAttributes: listed.searchAttributes, canceledReason: own.cancellation?.reason ?? "",
             totalHeartbeatCount: own.heartbeatCount,
-            startDelay: .init(limit: run.state.executionMilliseconds - run.state.startedMilliseconds),
+            startDelay: .init(limit: startDelay),
             executionTime: listed.executionTime, propagatedNexusSerializationContext: own.nexusContext,
             lastDeploymentVersion: WorkerVersion(activity.version).message?.encoded() ?? [])
     }

@@ -19,18 +19,22 @@ extension Execution {
     /// Lists show this part of the description.
     var info: Temporal.WorkflowExecutionInfo {
         let closed = state.closedMilliseconds
-        return .init(
+        let duration = Temporal.Duration(milliseconds: max(0, closed - state.executionMilliseconds))
+        let memo = request.memo?.encoded() ?? []
+        let attributes = shownSearchAttributes?.encoded() ?? []
+        let versioning = version.current?.info(with: workflowTask.pending)?.encoded() ?? []
+        return Temporal.WorkflowExecutionInfo(
             execution: execution, type: request.workflowType, startTime: .init(milliseconds: state.startedMilliseconds),
             closeTime: isRunning ? nil : .init(milliseconds: closed), status: shownStatus,
             historyLength: isRunning ? lastingEventCount : state.eventCount,
             parentNamespaceID: state.parent == nil ? "" : namespaceID, parentExecution: state.parent?.execution,
-            executionTime: .init(milliseconds: state.executionMilliseconds), memo: request.memo?.encoded() ?? [],
-            searchAttributes: shownSearchAttributes?.encoded() ?? [], taskQueue: request.taskQueue.name,
+            executionTime: .init(milliseconds: state.executionMilliseconds), memo: memo,
+            searchAttributes: attributes, taskQueue: request.taskQueue.name,
             stateTransitionCount: state.transitionCount,
             historySizeBytes: isRunning ? Int64(history.byteCount) : state.historyByteCount,
-            executionDuration: isRunning ? nil : .init(milliseconds: max(0, closed - state.executionMilliseconds)),
+            executionDuration: isRunning ? nil : duration,
             rootExecution: root, firstRunID: state.firstRunID, priority: request.priority,
-            versioningInfo: version.current?.info(with: workflowTask.pending)?.encoded() ?? [],
+            versioningInfo: versioning,
             workerDeploymentName: version.current?.deploymentName ?? "",
             externalPayloadSizeBytes: state.externalPayloadByteCount, externalPayloadCount: state.externalPayloadCount)
     }

@@ -237,9 +237,12 @@ if let module = Context.environment["RAFTORAL_QUICK"] {
 // `make test` only: a release build with assertions, whose tests and programs are not optimized. In a debug build,
 // ArgumentParser validates all declarations again and again, and each command of a test takes ten times as long.
 if Context.environment["RAFTORAL_OPTIMIZE"] != nil {
+    // The simulator spends most of its time in these. The others are optimized for size, which compiles faster.
+    let fastest = ["Base", "Raft", "Storage", "Transport", "Protobuf"].map(targetName)
     for target in package.targets {
         let isLibrary = target.type == .regular && target.path?.hasPrefix("Sources/") == true
-        let flags = isLibrary ? ["-assert-config", "Debug"] : ["-Onone"]
+        let optimization = fastest.contains(target.name) ? "-O" : "-Osize"
+        let flags = isLibrary ? [optimization, "-assert-config", "Debug"] : ["-Onone"]
         target.swiftSettings? += [.define("DEBUG"), .unsafeFlags(flags + ["-enable-testing", "-disable-cmo"])]
     }
 }

@@ -19,7 +19,8 @@ jemalloc_object() {
 skip_verifiers() {
     local flag flags=(-disable-ast-verifier -sil-verify-none -disable-verify-exclusivity -disable-llvm-verify
         -Xllvm -type-lowering-disable-verification -Xllvm -disable-sil-ownership-verification -Xllvm -disable-swift-verification
-        -Xllvm -enable-sil-passmanager-verifier-analysis=false -Xllvm -sil-disable-input-verify)
+        -Xllvm -enable-sil-passmanager-verifier-analysis=false -Xllvm -sil-disable-input-verify
+        -validate-tbd-against-ir=none -disable-round-trip-debug-types -disable-experimental-parser-round-trip)
     swiftc -frontend -parse "${flags[@]}" Package.swift &>/dev/null || return 0
     for flag in "${flags[@]}"; do arguments+=(-Xswiftc -Xfrontend -Xswiftc "$flag"); done
 }

@@ -28,6 +28,8 @@ mkdir -p "$part_logs"
 # The build has its own folder, so that it and `swift build` do not undo each other.
 swift_options=(-c release --scratch-path .build/test -debug-info-format "${DEBUG_INFO:-none}")
 bin=$PWD/.build/test/release
+# The simulator makes many short-lived objects, for which the C library's allocator is slow.
+allocator=libjemalloc.so.2
 
 # Before parts run beside each other: apt and SwiftPM each allow one writer.
 packages() {
@@ -45,8 +47,8 @@ xctest() {
         [ -d "$bin/${module}Tests.build" ] ||
             { echo "test: Tests/${module}Tests was not built: add it to Package.swift" >&2; code=1; }
     done
-    python3 -B scripts/xctest.py "$program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}" | tee "$part_logs/xctest.log" ||
-        code=1
+    python3 -B scripts/xctest.py "$program" "$part_logs/xctest" --jobs "${TEST_JOBS:-$cores}" --simulator-allocator "$allocator" |
+        tee "$part_logs/xctest.log" || code=1
     "$program" --testing-library swift-testing || code=1
     return "$code"
 }
@@ -71,7 +73,9 @@ first_seed() {
     echo $((16#${content:0:10}))
 }
 
-simulator() { nice -n 19 "$bin/raftoral-sim" --seed "${SIMULATOR_SEED:-$(first_seed)}" --count "${SIMULATOR_SEEDS:-36}"; }
+simulator() {
+    LD_PRELOAD=$allocator nice -n 19 "$bin/raftoral-sim" --seed "${SIMULATOR_SEED:-$(first_seed)}" --count "${SIMULATOR_SEEDS:-36}"
+}
 
 # The same inputs for the same sources, like the seeds; `make fuzz` is the hunt.
 # With its low priority the fuzzer may wait long for a core, so only an input that takes 10 minutes counts as a hang.

@@ -42,10 +42,14 @@ def listed_classes(program: str, pattern: str) -> collections.Counter[str]:
     return collections.Counter(name for name in re.findall(r"^([^\s/]+)/\S+$", listed, re.MULTILINE) if re.search(pattern, name))
 
 
-def run_class(program: str, name: str, count: int, log: pathlib.Path) -> Outcome:
+def run_class(program: str, name: str, count: int, log: pathlib.Path, simulator_allocator: str) -> Outcome:
+    is_preloaded = simulator_allocator and name.startswith("SimulatorTests.")
+    environment = os.environ | {"LD_PRELOAD": simulator_allocator} if is_preloaded else None
     began = time.monotonic()
     with log.open("wb") as output:
-        code = subprocess.run([program, name], stdin=subprocess.DEVNULL, stdout=output, stderr=output, check=False).returncode
+        code = subprocess.run(
+            [program, name], stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=environment, check=False
+        ).returncode
     outcome = Outcome(name, time.monotonic() - began)
     if summaries := SUMMARY.findall(log.read_text(errors="replace")):
         outcome.executed, outcome.skipped, outcome.failures, outcome.unexpected = (int(n or 0) for n in summaries[-1])
@@ -84,6 +88,7 @@ def main() -> int:
     parser.add_argument("logs", type=pathlib.Path, help="the folder for the output of each class")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="how many classes run at once")
     parser.add_argument("--filter", default="", help="a regular expression that selects classes by MODULE.CLASS")
+    parser.add_argument("--simulator-allocator", default="", help="a library that replaces malloc in the tests of the simulator")
     arguments = parser.parse_args()
     classes = listed_classes(arguments.program, arguments.filter)
     if not classes:
@@ -95,7 +100,10 @@ def main() -> int:
     began, outcomes = time.monotonic(), []
     pool = ThreadPoolExecutor(arguments.jobs)
     try:
-        runs = [pool.submit(run_class, arguments.program, name, count, logs[name]) for name, count in classes.items()]
+        runs = [
+            pool.submit(run_class, arguments.program, name, count, logs[name], arguments.simulator_allocator)
+            for name, count in classes.items()
+        ]
         for run in as_completed(runs):
             outcome = run.result()
             outcomes.append(outcome)

@@ -88,7 +88,7 @@ final class FilterTests: XCTestCase {
             ("Size STARTS_WITH '1'", unsupported + "operator 'STARTS_WITH'"),
             ("StateTransitionCount > 0", unsupported + "Raftoral does not maintain"),
             ("BuildIds = 'a'", unsupported + "Raftoral does not"),
-            ("ExecutionStatus = 'running'", invalid + "invalid ExecutionStatus value 'running'"),
+            ("ExecutionStatus = 'runing'", invalid + "invalid ExecutionStatus value 'runing'"),
             ("ExecutionStatus = 9", invalid),
             ("StartTime > '2026-02-31T00:00:00Z'", invalid + "invalid StartTime value"), ("Size = 'many'", invalid),
             ("Paid = 1", invalid),

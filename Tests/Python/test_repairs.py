@@ -229,3 +229,9 @@ def test_a_search_takes_a_part_of_an_id_and_is_bounded(shop):
     one, many = search("%_"), search("ARCEL")
     assert (one.workflow_ids, one.is_partial, shop.player.call("CountWorkflowExecutions", query=one.query).count) == ([odd], False, 1)
     assert (len(many.workflow_ids), many.is_partial, many.other_queries) == (100, True, ["WorkflowType = 'SendParcel'"])
+
+
+def test_filters_take_statuses_as_people_spell_them(shop):
+    Player(shop.node.channel, "spelt").start()
+    query = "WorkflowId = 'spelt' AND ExecutionStatus IN ('running', 'timed-out', 'cancelled', 'WORKFLOW_EXECUTION_STATUS_FAILED')"
+    assert shop.player.call("CountWorkflowExecutions", query=query).count == 1

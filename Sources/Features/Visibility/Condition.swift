@@ -207,13 +207,12 @@ extension FilterSyntax.Literal {
 
     private var status: Int32? {
         (1...8).first { number in
-            let name = Temporal.WorkflowExecutionStatus(rawValue: number).name
+            let name = Temporal.WorkflowExecutionStatus(rawValue: number).name.lowercased()
             return switch self {
             case .integer(let written): written == number
             case .text(let text):
-                text == name
-                    || text == "WORKFLOW_EXECUTION_STATUS"
-                        + name.map { $0.isUppercase ? "_\($0)" : $0.uppercased() }.joined()
+                [name, "workflowexecutionstatus" + name, name == "canceled" ? "cancelled" : name].contains(
+                    text.lowercased().filter { $0 != "_" && $0 != "-" })
             default: false
             }
         }

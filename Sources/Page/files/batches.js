@@ -2,8 +2,8 @@
 import { identity, REASON } from "./actions.js";
 import { actionButton, command, openAction, send } from "./dialog.js";
 import { h } from "./dom.js";
-import { capital, clip, count, int, words } from "./format.js";
-import { dotted, empty, heading, id, link, muted, Pages, stamp, state } from "./parts.js";
+import { capital, clip, count, int, localTime, moment, words } from "./format.js";
+import { dotted, empty, heading, id, link, muted, Pages, state, when } from "./parts.js";
 import { href, refresh } from "./visit.js";
 
 /** @param {string} jobId */
@@ -39,7 +39,7 @@ function row(job) {
       word === "completed" && done > 0 && /^Reset( workflow)?$/.test(title) &&
         h("p", "The new runs have started. If one fails or gets stuck again, the ", link(href("overview"), "overview"), " shows it."),
       h("p.meta", dotted(id(clip(jobId, 40)), query && id(query, href(list, { q: query })), job.identity && `by ${job.identity}`,
-        ["started ", stamp(job.startTime)]))),
+        `started ${localTime(moment(job.startTime))}`, when(job.startTime)))),
     h("div.buttons", word === "running" && actionButton("Stop", () => stop(jobId))));
 }
 

@@ -97,7 +97,8 @@ function relatives(state) {
 function runButtons(state, isNarrow) {
   const { subject, info, isWhole } = state;
   const query = button("Query", () => actions.query(subject));
-  const resetButton = isWhole && (subject.resetPoints.length > 0 || Boolean(info.closeTime)) && actionButton("Reset…", () => reset(subject));
+  const resetButton = isWhole && (subject.resetPoints.length > 0 || Boolean(info.closeTime)) &&
+    actionButton("Reset…", () => reset(subject));
   if (info.closeTime) return [query, resetButton, startAgainButton(state)];
   const isPaused = words(info.status, "STATUS") === "paused";
   const signal = actionButton("Signal", () => actions.signal(subject));

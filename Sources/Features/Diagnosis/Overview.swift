@@ -71,7 +71,9 @@ extension WaitSurvey {
             ].filter {
                 $0.0 > 0
             }
-            let names = parts.map { "\($0.0) \($0.0 == 1 ? $0.1 : $0.2)" }.joined(separator: " and ")
+            let counts = parts.map { "\($0.0) \($0.0 == 1 ? $0.1 : $0.2)" }
+            let names =
+                counts.count == 3 ? "\(counts[0]), \(counts[1]) and \(counts[2])" : counts.joined(separator: " and ")
             return names + (workflows &+ activities &+ operations == 1 ? " is" : " are")
         }
         guard problemCount == 0 else {

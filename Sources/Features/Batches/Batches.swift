@@ -150,8 +150,10 @@ package final class Batches: Feature, JobKeeper {
     package func didTake(_ step: ExecutionCommand.BatchStep, problem: String?) {
         guard let place = running.firstIndex(where: { $0.number == step.job }) else { return }
         running[place].wait = ""
-        if !step.isPart { running[place].position = step.position }
-        if step.isPart {
+        // A parent would fail again without the repair of its child. Counting it now makes its remaining steps outdated.
+        let continues = step.isPart && (problem == nil || running[place].variant?.repairs != true)
+        if !continues { running[place].position = step.position }
+        if continues {
             running[place].partCount += 1
         } else if let problem {
             running[place].failedCount += 1

@@ -18,12 +18,23 @@ struct RepairPlanner {
     static let repairedRunCountMax = 2_500
     /// Levels of children that one repair follows.
     static let repairedLevelCountMax = 16
+    /// A repair reads no further history of a child or a parent once those that it has read exceed this sum.
+    static let repairedByteCountMax = 64 << 20
+
+    /// What a plan needs of one history.
+    private struct Findings {
+        let point: RepairPoint
+        let steps: RunSteps
+        let wasTerminatedOnPurpose: Bool
+        let lacksRoom: Bool
+    }
 
     private let reader: RunReader
     private let allowsRepeats: Bool
     /// Has the reason, the identity and the request id of all resets.
     private let request: Temporal.ResetWorkflowExecutionRequest
     private var runCount = 0
+    private var isTooLarge = false
     /// The size of the histories that it has read.
     private(set) var byteCount = 0
 
@@ -73,28 +84,70 @@ struct RepairPlanner {
 
     private mutating func fill(_ repair: inout PlannedRepair, _ run: Execution, level: Int) throws {
         runCount += 1
-        guard runCount <= Self.repairedRunCountMax, level <= Self.repairedLevelCountMax else {
-            throw RepairObstacle("Too many child workflows have failed for one reset. Retry the children first.")
+        isTooLarge = runCount > Self.repairedRunCountMax || byteCount > Self.repairedByteCountMax
+        guard !isTooLarge, level <= Self.repairedLevelCountMax else {
+            throw RepairObstacle(
+                "The failed child workflows are too many or too large for one reset. Retry the children first.")
         }
         guard try newest(run.request.workflowID, beside: run)?.id == run.id else {
             throw RepairObstacle(
                 "The workflow has a newer run, whose steps a retry of this run would repeat. Use the newest run.")
         }
-        var (point, steps) = try findPoint(of: run)
+        let found = try examine(run)
+        var (point, steps) = (found.point, found.steps)
         if !run.isRunning { try addChildren(of: run, steps, &point, to: &repair, level: level) }
         repair.plan.describe(point, steps)
+        try check(found, &repair, isSelected: level == 0)
         if level == 0, run.state.parent != nil, !run.isRunning {
+            if try parentMayHaveReacted(to: run) {
+                try requireRepeats(
+                    &repair, "The parent workflow may have compensated for this child, or done its work in another way."
+                )
+            }
             repair.plan.add(warnings: [
                 "The parent workflow does not get the new result. If it has failed too, retry the parent instead."
             ])
         }
-        for risk in point.risks(steps) { try requireRepeats(&repair, risk) }
+        for risk in point.risks(for: run, steps) { try requireRepeats(&repair, risk) }
         var reset = ExecutionCommand.Reset(request: request)
         (reset.request.workflowExecution, reset.request.workflowTaskFinishEventID) = (run.execution, point.eventID)
         reset.repair = Repair(
             previousStartedEventID: run.workflowTask.previousStartedEventID,
             retriedEventIDs: point.retried.filter { $0 < point.eventID }.ordered(), keptEventIDs: point.kept.ordered())
         repair.resets.append(reset)
+    }
+
+    private func check(_ found: Findings, _ repair: inout PlannedRepair, isSelected: Bool) throws(RepairObstacle) {
+        if found.wasTerminatedOnPurpose {
+            let text = "A workflow that was terminated on purpose would continue"
+            if isSelected {
+                repair.plan.add(warnings: ["\(text), because the filter or id selects it."])
+            } else {
+                try requireRepeats(&repair, "\(text), because its parent is retried.")
+            }
+        }
+        guard found.lacksRoom else { return }
+        let text = "The history is at its limit, so the reset fails unless the namespace's limit has been raised."
+        if isSelected, repair.resets.isEmpty { return repair.plan.add(warnings: [text]) }
+        try requireRepeats(&repair, "\(text) Child workflows may continue even if it fails.")
+    }
+
+    /// False if the parent has finished without waiting for the child, or if a safe repair of it would retry the child too.
+    private mutating func parentMayHaveReacted(to child: Execution, level: Int = 0) throws -> Bool {
+        guard let link = child.state.parent else { return false }
+        guard level < Self.repairedLevelCountMax, byteCount <= Self.repairedByteCountMax,
+            let parent = try reader.runWithoutEvents(link.run)?.get(), !parent.isRunning
+        else { return true }
+        if parent.state.status == .completed || parent.state.status == .continuedAsNew {
+            return RunSteps(of: try read(parent))[link.initiatedEventID]?.endID != Int64.max
+        }
+        guard try newest(parent.request.workflowID, beside: parent)?.id == parent.id else { return true }
+        let found: Findings
+        do { found = try examine(parent) } catch is RepairObstacle { return true }
+        guard let step = found.steps[link.initiatedEventID], found.point.risks(for: parent, found.steps).isEmpty,
+            step.endID == .max || found.point.retried.contains(step.eventID)
+        else { return true }
+        return try parentMayHaveReacted(to: parent, level: level + 1)
     }
 
     private func requireRepeats(_ repair: inout PlannedRepair, _ reason: String) throws(RepairObstacle) {
@@ -104,13 +157,18 @@ struct RepairPlanner {
     }
 
     /// The history is released before those of the children are read.
-    private mutating func findPoint(of run: Execution) throws -> (RepairPoint, RunSteps) {
+    private mutating func examine(_ run: Execution) throws -> Findings {
         let whole = try read(run)
         let (history, steps) = (whole.history, RunSteps(of: whole))
+        let point: RepairPoint
         if let stall = run.state.function?.stalled {
-            return (try RepairPoint.find(inSwift: history, steps, stall: stall), steps)
+            point = try RepairPoint.find(inSwift: history, steps, stall: stall)
+        } else {
+            point = try RepairPoint.find(in: history, steps, replayError: run.trouble.replayError)
         }
-        return (try RepairPoint.find(in: history, steps, replayError: run.trouble.replayError), steps)
+        return Findings(
+            point: point, steps: steps, wasTerminatedOnPurpose: whole.wasTerminatedOnPurpose,
+            lacksRoom: whole.lacksRoom(forResetTo: point.eventID))
     }
 
     /// A child that started again would repeat all its steps. So the new run takes it over, after a repair of its own.
@@ -122,7 +180,7 @@ struct RepairPlanner {
             if own.plan.obstacle.isEmpty {
                 repair.resets += own.resets
                 repair.plan.include(own.plan)
-            } else if own.plan.needsRepeats || runCount > Self.repairedRunCountMax {
+            } else if own.plan.needsRepeats || isTooLarge {
                 repair.plan.include(own.plan)
                 throw RepairObstacle("In \(step.title): \(own.plan.obstacle)")
             } else if step.eventID == point.failedStep?.eventID {

@@ -1,25 +1,6 @@
 import RaftoralEngine
 import RaftoralMessages
 
-extension RepairPoint {
-    func drops(_ step: RunStep) -> Bool { step.eventID >= eventID && !kept.contains(step.eventID) }
-
-    /// What the operator has to allow explicitly.
-    func risks(_ steps: RunSteps) -> [String] {
-        let dropped = steps.all.filter { drops($0) && $0.outcome != .failed && !retried.contains($0.eventID) }
-        var risks: [String] = []
-        if let step = dropped.first(where: { $0.eventID < faultID }) {
-            risks.append("The \(step.title) began before the fault, and would run again.")
-        }
-        if failedStep != nil, let step = dropped.first(where: { $0.eventID > faultID }) {
-            risks.append(
-                "The \(step.title) ran after the failure, perhaps to compensate for earlier steps. It is not undone, and may run again."
-            )
-        }
-        return risks
-    }
-}
-
 // What a plan tells the operator.
 extension RepairPlan {
     /// Names of steps that the plan of a repair lists.

@@ -69,6 +69,12 @@ struct RepairPoint {
         let between = steps.begun(from: step.taskID, before: step.endID)
         if lastTimer < step.taskID, between.allSatisfy({ point.retried.contains($0.eventID) && $0.child == nil }) {
             point.eventID = step.taskID
+        } else if let start = steps.all.first(where: {
+            $0.isSwiftChild && $0.child == nil && point.retried.contains($0.eventID)
+        }) {
+            // The history does not say which function a Swift child runs, so only the workflow code can start it again.
+            point.eventID = min(point.eventID, start.taskID)
+            point.warnings = ["Timers that began with or after \(start.title) start again."]
         } else if step.child == nil, step.kind != .localActivity {
             point.warnings = [
                 "The failed step keeps its arguments and options, because other steps or timers ran in parallel."
@@ -102,9 +108,10 @@ struct RepairPoint {
         var point = Self(
             eventID: steps.point(before: id), faultID: id,
             summary: "Continue from before event \(id)\(what), which no longer matches the code.")
-        if named.count > 1 {
+        if named.count > 1, let first = named.min() {
             point.warnings = [
-                "The error fits several steps, and the last one was chosen. If the workflow is stuck again, repeat the reset."
+                "The error fits several steps, and the last one was chosen. If the workflow is stuck again, repeat the reset.",
+                "If all those steps have changed, reset to event \(steps[first]?.taskID ?? steps.point(before: first)), which runs them all again.",
             ]
         }
         return point
@@ -112,6 +119,9 @@ struct RepairPoint {
 }
 
 extension RunSteps {
+    /// The latest failed steps whose messages a repair looks for in the failure of their workflow.
+    private static let comparedFailureCountMax = 100
+
     /// The step whose failure has failed the workflow. Nil: the workflow code has failed by itself.
     fileprivate func cause(of failure: FailureChain) -> RunStep? {
         let failed = all.filter { $0.outcome == .failed }
@@ -120,7 +130,11 @@ extension RunSteps {
         {
             return step
         }
-        if let step = failed.last(where: { $0.failure.map(failure.mentions) ?? false }) { return step }
+        if let step = failed.suffix(Self.comparedFailureCountMax).last(where: {
+            $0.failure.map(failure.mentions) ?? false
+        }) {
+            return step
+        }
         // The code may raise an error of its own as soon as it sees the failure.
         let (previousTask, lastBegun) = (taskIDs.dropLast().last ?? 0, all.last?.eventID ?? 0)
         return failed.last { $0.endID > previousTask && $0.endID >= lastBegun }

@@ -29,6 +29,7 @@ struct RunStep {
     var failure: FailureChain?
     /// The first run of a child that has started.
     var child: Temporal.WorkflowExecution?
+    var isSwiftChild = false
 
     var title: String { "\(kind.rawValue) \(name.shortened(to: 100))" }
     /// The first event that a history must lack for the step to get another outcome. A child stays, and is repaired itself.
@@ -50,6 +51,8 @@ struct RunSteps {
     private(set) var hasCoreMarkers = false
     /// Only a Swift run has them.
     private(set) var checkpoints: [(position: UInt32, eventID: Int64, hasResult: Bool)] = []
+    /// The request to cancel the workflow itself.
+    private(set) var cancelRequestID = Int64.max
     private var indexes: [Int64: Int] = [:]
 
     /// Precondition: the history is whole.
@@ -91,6 +94,8 @@ struct RunSteps {
             add(.activity, step.activityType.name, step.activityID, id)
         case .startChildWorkflowExecutionInitiatedEventAttributes(let step):
             add(.child, step.workflowType.name, step.workflowID, id)
+            change(id) { $0.isSwiftChild = step.taskQueue?.name == Execution.functionQueue }
+        case .workflowExecutionCancelRequestedEventAttributes: cancelRequestID = id
         case .nexusOperationScheduledEventAttributes(let step): add(.operation, step.operation, step.service, id)
         case .signalExternalWorkflowExecutionInitiatedEventAttributes(let step): add(.signal, step.signalName, "", id)
         case .requestCancelExternalWorkflowExecutionInitiatedEventAttributes(let step):

@@ -33,6 +33,7 @@ extension RepairPoint {
             other.failure?.pattern == failed.failure?.pattern
         {
             eventID = other.eventID
+            retried.insert(other.eventID)
         }
     }
 }

@@ -149,6 +149,21 @@ final class BatchesTests: XCTestCase {
         XCTAssertEqual(batches.running.map(\.doneCount), [0])
     }
 
+    func test_aRefusedRepairOfAChildFailsItsParent() throws {
+        let (bench, batches) = try bench()
+        var start = ExecutionCommand.StartBatch(request: .init(jobID: "repair", operation: reset))
+        start.variant = BatchVariant(repairs: true)
+        bench.apply(.startBatch(start))
+        var parent = Step(job: try XCTUnwrap(batches.job("repair", in: 0)).number)
+        var child = parent
+        (child.isPart, child.problem, parent.partCount) = (true, "no room", 1)
+        XCTAssertEqual(
+            [bench.apply(.batchStep(child)), bench.apply(.batchStep(parent))], [.done, .refused(.outdated)])
+        let job = try XCTUnwrap(batches.job("repair", in: 0))
+        XCTAssertEqual([job.completedCount, job.failedCount], [0, 1])
+        XCTAssertEqual(job.problem, "no room")
+    }
+
     func test_theTotalDoesNotHideWhatAJobHasMissedFromLevel8On() throws {
         for level: UInt32 in [7, 8] {
             let (bench, batches) = try bench(level: level)

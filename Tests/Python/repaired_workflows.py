@@ -9,7 +9,7 @@ import nexusrpc
 import nexusrpc.handler
 from temporalio import activity, nexus, workflow
 from temporalio.common import RetryPolicy
-from temporalio.exceptions import ActivityError, ApplicationError
+from temporalio.exceptions import ActivityError, ApplicationError, ChildWorkflowError
 
 FIXED, DONE = set(), collections.defaultdict(list)
 OPTIONS = {"start_to_close_timeout": timedelta(minutes=1), "retry_policy": RetryPolicy(maximum_attempts=1)}
@@ -103,6 +103,26 @@ class Order:
         except ActivityError as error:
             await step("apologize")
             raise ApplicationError("the order failed") from error
+
+    async def refunded(self):
+        try:
+            await self.parent()
+        except ChildWorkflowError:
+            await step("refund")
+            raise
+
+    async def half_refunded(self):
+        try:
+            await self.plain()
+        except ActivityError:
+            with contextlib.suppress(ActivityError):
+                await step("refund", charge)
+            raise
+
+    async def looped(self):
+        for _ in range(2):
+            await (step("new") if is_fixed() else step("old", retired))
+        await self.waiting()
 
     async def locals(self):
         await local("reserve")

@@ -211,6 +211,9 @@ def test_a_caller_sees_only_its_namespaces(processes, tmp_path):
     whole, part = overview("root", all_namespaces=True), overview("shop", namespace="shop", all_namespaces=True)
     assert (whole.namespaces, whole.role, len(whole.types), len(whole.cluster.nodes)) == (["default", "shop"], "admin", 1, 1)
     assert (part.namespaces, part.role, len(part.types), len(part.cluster.nodes)) == (["shop"], "operator", 0, 0)
+    whole, part = (overview(token, namespace="shop", with_summary=True).summary for token in roles)
+    assert [[one.name for one in summary.namespaces] for summary in (whole, part)] == [["default", "shop"], ["shop"]]
+    assert "default" not in str(part) and "failed" not in part.verdict
     assert failure(lambda: overview("shop")).code() == grpc.StatusCode.PERMISSION_DENIED
     assert failure(lambda: overview("nobody")).code() == grpc.StatusCode.UNAUTHENTICATED
     assert failure(lambda: overview("root", namespace="none")).code() == grpc.StatusCode.NOT_FOUND

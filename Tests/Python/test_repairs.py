@@ -19,11 +19,12 @@ class Shop:
     """A node, and a worker without a cache, which replays the whole history for each task."""
 
     def __init__(self, processes):
+        self.processes = processes
         self.node = processes.node("--bootstrap").wait_until_running()
         self.repairs, self.diagnosis = rpc.RepairServiceStub(self.node.channel), rpc.DiagnosisServiceStub(self.node.channel)
         self.player = Player(self.node.channel, "operator")
-        for words in ("endpoint create bank --target-namespace default --target-task-queue shop", "namespace create other"):
-            assert (result := processes.run(*words.split(), "--address", self.node.address))[0] == 0, result
+        for words in ("endpoint create bank --target-namespace default --target-task-queue shop", "namespace create other", "namespace create small --max-history-events 100"):
+            assert (result := self.command(words))[0] == 0, result
         self.loop = asyncio.new_event_loop()
         threading.Thread(target=self.loop.run_forever, daemon=True).start()
         self.wait(self.serve())
@@ -49,13 +50,16 @@ class Shop:
         flows.FIXED.add(name)
         return run.result_run_id
 
-    def change_code(self, shape):
-        run = self.start(shape, shape)
+    def command(self, words):
+        return self.processes.run(*words.split(), "--address", self.node.address)
+
+    def change_code(self, shape, name=None):
+        run = self.start(shape, name := name or shape)
         waits = pb.GetWaitsRequest(run_ids=[run.result_run_id])
         wait_for("it waits", lambda: [one.reason for one in self.diagnosis.GetWaits(waits).waits] == [pb.WAIT_REASON_SIGNAL])
-        flows.FIXED.add(shape)
+        flows.FIXED.add(name)
         self.wait(run.signal("wake"))
-        wait_for("it no longer replays", lambda: self.plan(shape).event_id)
+        wait_for("it no longer replays", lambda: self.plan(name).event_id)
 
     def plan(self, name, **fields):
         return self.repairs.PlanRepair(pb.PlanRepairRequest(workflow_id=name, **fields))
@@ -124,6 +128,105 @@ def test_a_step_before_the_fault_runs_again_only_with_permission(shop):
     assert shop.plan("entangled").needs_repeats and shop.batch("WorkflowId = 'entangled'") == (0, 1)
     shop.repair("entangled", allows_repeats=True)
     assert shop.steps("entangled") == "new old reserve reserve"
+
+
+def test_a_child_is_not_retried_after_its_parent_has_compensated(shop):
+    shop.fail("refunded", "refunded")
+    assert "may have compensated" in shop.plan("refunded/plain").obstacle
+    assert shop.batch("WorkflowId STARTS_WITH 'refunded'") == (0, 2)
+
+
+def test_a_failed_compensation_counts_too(shop):
+    shop.fail("half_refunded", "half")
+    assert "ran after the failure" in shop.plan("half").obstacle
+
+
+def test_a_cancellation_is_not_lost(shop):
+    shop.change_code("renamed", "cancelled")
+    shop.wait(shop.client.get_workflow_handle("cancelled").cancel())
+    assert "asked to cancel" in shop.plan("cancelled").obstacle
+
+
+def test_an_old_replay_error_repeats_no_step_of_a_stopped_run(shop):
+    shop.change_code("renamed", "stopped")
+    Player(shop.node.channel, "stopped").terminate()
+    assert "retired would run again" in shop.plan("stopped").obstacle
+
+
+def test_an_ambiguous_error_takes_the_last_step_and_names_the_first(shop):
+    shop.change_code("looped")
+    plan = shop.plan("looped")
+    assert plan.event_id == 10 and "reset to event 4," in plan.warnings[-1]
+
+
+def test_a_delayed_run_does_not_start_early(shop):
+    player = Player(shop.node.channel, "delayed")
+    player.start(workflow_start_delay={"seconds": 86_400})
+    player.terminate()
+    assert "before it was due" in shop.plan("delayed").obstacle
+
+
+def start_child(name, queue="nobody", kind="Order"):
+    return command("start_child_workflow_execution", workflow_id=name, workflow_type={"name": kind}, task_queue={"name": queue})
+
+
+def give_up(player, after, message="gave up"):
+    player.history(having=after)
+    player.complete(player.task(), command("fail_workflow_execution", failure={"message": message}))
+
+
+def test_a_run_that_somebody_terminated_continues_only_if_it_is_selected(shop):
+    player = Player(shop.node.channel, "guardian")
+    player.run(start_child("ward"))
+    player.history(having="child_workflow_execution_started")
+    Player(shop.node.channel, "ward").terminate()
+    give_up(player, "child_workflow_execution_terminated")
+    assert "terminated on purpose" in shop.plan("guardian").obstacle and shop.batch("WorkflowId = 'guardian'") == (0, 1)
+    assert "terminated on purpose" in shop.repairs.PlanBatchRepair(pb.PlanBatchRepairRequest(query="WorkflowId = 'ward'")).warnings[0]
+    assert shop.batch("WorkflowId = 'ward'") == shop.batch("WorkflowId = 'guardian'") == (1, 0)
+
+
+def test_a_full_history_revives_no_child(shop):
+    player = Player(shop.node.channel, "full", "small")
+    timers = [command("start_timer", timer_id=str(number), start_to_fire_timeout={"seconds": 3600}) for number in range(86)]
+    player.run(start_child("inner"), *timers)
+    player.history(having="child_workflow_execution_started")
+    player.terminate()
+    player.history(having="workflow_execution_terminated", workflow_id="inner")
+    assert "at its limit" in shop.plan("full", namespace="small").obstacle
+
+
+def test_the_code_repeats_the_failed_start_of_a_swift_child(shop):
+    player, other = Player(shop.node.channel, "starter"), Player(shop.node.channel, "taken")
+    other.start()
+    timer = command("start_timer", timer_id="t", start_to_fire_timeout={"seconds": 3600})
+    player.run(start := start_child("taken", "raftoral/functions", "ping_pong"), timer)
+    give_up(player, "start_child_workflow_execution_failed")
+    other.terminate()
+    assert shop.repair("starter").plan.event_id == 4
+    player.complete(player.task(), start, timer)
+    player.history(having="child_workflow_execution_started")
+
+
+@pytest.mark.parametrize(("later_count", "fault"), [(99, 5), (100, 105)])
+def test_only_the_latest_failures_are_compared(shop, later_count, fault):
+    player = Player(shop.node.channel, f"many-{later_count}")
+    markers = [command("record_marker", marker_name="LocalActivity", failure={"message": text}) for text in "a" + "b" * later_count]
+    player.run(*markers, command("fail_workflow_execution", failure={"message": "a"}))
+    assert shop.plan(player.name).fault_event_id == fault
+
+
+def test_the_command_retries_a_failed_swift_run_and_asks_before_it_repeats_steps(shop):
+    for name, items in (("invalid", []), ("declined", ["book"])):
+        order = {"orderID": name, "items": items, "amountCents": 1, "failPayment": True}
+        with pytest.raises(WorkflowFailureError):
+            shop.wait(shop.client.execute_workflow("process_order", order, id=name, task_queue="raftoral/functions"))
+    status, out, _ = shop.command("workflow reset invalid --yes")
+    assert status == 0 and "Retry from step validate" in out and "was reset" in out
+    status, _, error = shop.command("workflow reset declined --yes")
+    assert status != 0 and "release_inventory" in error and "--allow-repeats" in error
+    status, out, _ = shop.command("workflow reset declined --yes --allow-repeats")
+    assert status == 0 and "Completed steps that are kept: 2" in out and "was reset" in out
 
 
 def test_a_group_is_retried_once_and_without_workflows_that_were_started_again(shop):
@@ -215,7 +318,7 @@ def test_the_summary_reports_another_namespace(shop):
     overview = shop.diagnosis.GetOverview(pb.GetOverviewRequest(namespace="other", with_summary=True))
     assert (overview.verdict, overview.summary.health) == ("No workflow is running.", pb.HEALTH_WARNING)
     counts = [(one.name, one.stuck_count > 0, one.failed_count > 0) for one in overview.summary.namespaces]
-    assert counts == [("default", True, True), ("other", False, False)]
+    assert counts == [("default", True, True), ("other", False, False), ("small", False, False)]
     assert [group.newest.summary for group in shop.groups("elsewhere")] == ["The workflow failed: 'adress'"]
 
 

@@ -21,7 +21,8 @@ struct ServerCommand: ParsableCommand {
         commandName: "server", abstract: "'server start-dev' is another name for 'dev'.", subcommands: [StartDev.self])
 
     struct StartDev: ParsableCommand {
-        static let configuration = CommandConfiguration(commandName: "start-dev", abstract: "The same as 'raftoral dev'.")
+        static let configuration = CommandConfiguration(
+            commandName: "start-dev", abstract: "The same as 'raftoral dev'.")
 
         @OptionGroup var options: DevOptions
 
@@ -87,6 +88,9 @@ struct DevOptions: ParsableArguments {
     func validate() throws { _ = try (settings(), IneffectiveFlags.notes(for: others), addresses()) }
 
     func run() throws {
+        if let mistake = http.codecMistake {
+            Console.error("! \(mistake) The web UI uses no codec server.".escapingControls())
+        }
         guard nodes > 1 else { return try ServerProcess.run(try settings()) }
         let logging = [
             "--log-level=\(try settings().logLevel.rawValue)", "--log-format=\(try settings().logFormat.rawValue)",

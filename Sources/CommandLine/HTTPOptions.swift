@@ -41,17 +41,24 @@ struct HTTPOptions: ParsableArguments {
             endpoints: uiCodecEndpoint, passesToken: uiCodecPassToken, includesCredentials: uiCodecIncludeCredentials)
     }
 
+    /// A node refuses to start with it. `dev` only warns, because it accepts all that Temporal's development server does.
+    var codecMistake: String? {
+        do { _ = try codecServers() } catch { return "\(error)" }
+        return nil
+    }
+
     func validate() throws {
-        do { _ = try codecServers() } catch { try FlagRules.refuse("\(error)") }
         for name in httpHost where name.contains("*") || (HostPort(name) ?? HostPort(name + ":0")) == nil {
             try FlagRules.refuse("--http-host is HOST or HOST:PORT, without a scheme, path or *, not '\(name)'.")
         }
     }
 
     var flags: [String] {
-        var flags = httpHost.map { "--http-host=\($0)" } + uiCodecEndpoint.map { "--ui-codec-endpoint=\($0)" }
+        var flags = httpHost.map { "--http-host=\($0)" }
         if noHTTP { flags.append("--no-http") }
         if let publicAddress { flags.append("--public-address=\(publicAddress)") }
+        guard codecMistake == nil else { return flags }
+        flags += uiCodecEndpoint.filter { !$0.isEmpty }.map { "--ui-codec-endpoint=\($0)" }
         if uiCodecPassToken { flags.append("--ui-codec-pass-token") }
         if uiCodecIncludeCredentials { flags.append("--ui-codec-include-credentials") }
         return flags

@@ -60,6 +60,7 @@ struct NodeOptions: ParsableArguments {
     var logFormat: LogFormat = .text
 
     func validate() throws {
+        if let mistake = http.codecMistake { try FlagRules.refuse(mistake) }
         if clientAddress == address, address.port != 0 {
             try FlagRules.refuse("--client-address is a second port: give it another one than --address.")
         }

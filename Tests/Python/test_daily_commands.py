@@ -21,7 +21,8 @@ def node(program, tmp_path_factory):
         return err if code else out
 
     try:
-        server = processes.launch("dev", "--address", address, "--search-attribute", "Region=Keyword")
+        # A codec server that cannot be used must not keep `dev` from starting.
+        server = processes.launch("dev", "--address", address, "--search-attribute", "Region=Keyword", "--ui-codec-endpoint", "/codec")
         wait_for("the node runs", lambda: "Press Ctrl+C" in server.out.text)
         yield SimpleNamespace(address=address, run=run, json=lambda line: json.loads(run(line, "-o", "json")))
     finally:
@@ -71,12 +72,33 @@ def test_each_option_of_a_schedule_can_be_cleared(node):
     }
     given = shown | {"notes": "n", "time-zone": "Asia/Tokyo", "memo": "a=b", "search-attribute": "Region=eu"}
     create = "schedule create --type Waits --task-queue unpolled --workflow-id w"
-    assert "one --input" in node.run("schedule create sums --type fibonacci --input 1 --input 2", code=FAILED)
+    assert "one argument" in node.run("schedule create sums --type fibonacci --arg 1 --arg 2", code=FAILED)
     node.run(create, "bare")
     node.run(create, "full", "--every=1d", *(f"--{name}={value}" for name, value in given.items()))
     assert node.json("schedule describe full")["details"]["options"] == shown | {"workflow-id": "w"}
     node.run("schedule update full", *(f"--clear={name}" for name in [*given, "times"]))
     assert stored(node, "full") == stored(node, "bare")
+
+
+def test_the_last_of_a_repeated_flag_counts_as_in_earlier_releases(node):
+    create = "schedule create --type Waits --task-queue unpolled --paused"
+    node.run(f"{create} last --input broken --input=-1 --input 2 --every 1h --every=2h")
+    node.run(f"{create} both --arg 1 --arg 2 --interval 1h --interval 2h")
+    for name, arguments, intervals in [("last", [2], ["7200s"]), ("both", [1, 2], ["3600s", "7200s"])]:
+        schedule = stored(node, name)
+        assert schedule["action"]["startWorkflow"]["input"] == arguments
+        assert [one["interval"] for one in schedule["spec"]["interval"]] == intervals
+    assert node.json('workflow start --type fibonacci --input 1 --input {"n":3} --wait')["resultJSON"] == {"result": 2}
+
+
+def test_settings_for_other_commands_do_not_reach_newer_flags(node, monkeypatch):
+    settings = {"TASK_QUEUE": "q", "CRON": "0 6 * * *", "DELAY": "1h", "ATTEMPTS": "2", "WORKFLOW_ID": "w", "TYPE": "fibonacci"}
+    for name, value in (settings | {"INPUT": '{"n":3}'}).items():
+        monkeypatch.setenv(f"RAFTORAL_{name}", value)
+    result = node.json("workflow start --wait")
+    assert result["resultJSON"] == {"result": 2} and result["workflowID"] != "w"
+    assert "1 run matches" in node.run("batch start cancel --id w --reason r", code=FAILED)
+    assert "give --workflow" in node.run("activity pause a", code=NOT_FOUND)
 
 
 def test_a_rollback_ends_the_ramp_and_then_returns_to_the_previous_version(node):

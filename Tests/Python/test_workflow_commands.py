@@ -8,6 +8,7 @@ import shlex
 import sys
 
 import pytest
+from http_client import call
 from nodes import Processes, Program, leader_and_followers, wait_for
 from page_workload import Approval
 from temporal_player import Player, command
@@ -155,7 +156,10 @@ def test_only_the_selected_activities_change(shop):
     assert "--workflow" in shop("activity pause a", code=3)
     job = "--id parcel --activity-type Ship --reason test --yes --wait"
     shop(f"batch start pause-activities {job}")
-    shop(f"batch start update-activities --attempts 7 {job}")
+    shop("activity update b --workflow parcel --fairness-key ada --fairness-weight 2")
+    shop(f"batch start update-activities --attempts 7 --priority 1 {job}")
+    described = call(shop.node, "GET", "/api/v1/namespaces/shop/workflows/parcel")
+    assert described["pendingActivities"][1]["priority"] == {"priorityKey": 1, "fairnessKey": "ada", "fairnessWeight": 2}
     shop("activity reset b --workflow parcel --keep-paused")
     assert (pending("state"), pending("maximumAttempts")) == (["scheduled", "paused"], [0, 7])
     shop("activity update --workflow parcel --type Ship --restore-options")

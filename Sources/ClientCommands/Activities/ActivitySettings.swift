@@ -29,7 +29,12 @@ struct ActivitySettings: ParsableArguments {
         return paths.isEmpty ? nil : Temporal.FieldMask(paths: paths)
     }
 
-    /// - Parameter priority: the current one, because the cluster replaces priority and fairness together.
+    /// A job cannot read the priority of each activity first, so it names only the parts that change.
+    var batchMask: Temporal.FieldMask? {
+        mask.map { Temporal.FieldMask(paths: $0.paths.filter { $0 != "priority" } + order.paths) }
+    }
+
+    /// - Parameter priority: the current one, because `mask` replaces priority and fairness together.
     func values(keeping priority: [UInt8] = []) -> Temporal.ActivityOptions {
         .init(
             taskQueue: taskQueue.map { Temporal.TaskQueue(name: $0, kind: .normal) },

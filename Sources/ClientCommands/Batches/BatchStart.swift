@@ -71,11 +71,6 @@ extension BatchCommand {
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
-            if settings.order.isGiven {
-                Console.error(
-                    "! The job replaces priority, fairness key and weight together. Those not given get their defaults."
-                )
-            }
             guard yes, !dryRun else { return try await preview(client) }
             let job = job ?? UUID().uuidString.lowercased()
             if let operation = try operation() {
@@ -166,7 +161,7 @@ extension BatchCommand {
                 return .updateActivityOptionsOperation(
                     .init(
                         identity: identity, activity: type.isEmpty ? .matchAll(true) : .type(type),
-                        activityOptions: restoreOptions ? nil : settings.values(), updateMask: settings.mask,
+                        activityOptions: restoreOptions ? nil : settings.values(), updateMask: settings.batchMask,
                         restoreOriginal: restoreOptions))
             case .signal:
                 return .signalOperation(.init(signal: signal, input: try arguments.payloads(), identity: identity))

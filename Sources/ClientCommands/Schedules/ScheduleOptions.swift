@@ -7,7 +7,8 @@ struct ScheduleOptions: ParsableArguments {
     @Option(help: "A cron expression, such as '0 6 * * MON'. May be repeated.") var cron: [String] = []
     @Option(
         name: [.long, .customLong("interval")],
-        help: .duration("An interval, such as 12h. 1h/15m is 15 minutes past every hour. May be repeated."),
+        help: .duration(
+            "An interval, such as 12h. 1h/15m is 15 minutes past every hour. Repeat --interval for several."),
         transform: ScheduleOptions.interval)
     var every: [Temporal.IntervalSpec] = []
     @Option(help: "The time zone of the cron expressions, such as Europe/Berlin. A new schedule uses UTC.")

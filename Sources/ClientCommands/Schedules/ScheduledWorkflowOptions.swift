@@ -40,7 +40,7 @@ extension Temporal.NewWorkflowExecutionInfo {
     mutating func fitInput(givenCount: Int) throws(ClientFailure) {
         guard taskQueue?.name == Execution.functionQueue else { return }
         guard givenCount <= 1 else {
-            throw ClientFailure("a Swift workflow takes one --input. For a Temporal workflow, give its --task-queue")
+            throw ClientFailure("a Swift workflow takes one argument. For a Temporal workflow, give its --task-queue")
         }
         if input.isEmpty { input = RaftoralBase.Payload(data: Array("null".utf8)).list }
     }

@@ -7,12 +7,12 @@ import RaftoralTemporalMessages
 struct InputOptions: ParsableArguments {
     // A value may begin with a minus sign.
     @Option(
-        name: [.long, .customLong("value")], parsing: .unconditionalSingleValue,
-        help: ArgumentHelp("An argument, as JSON. Repeat it for several arguments.", valueName: "json"))
+        name: [.long, .customLong("value"), .customLong("arg")], parsing: .unconditionalSingleValue,
+        help: ArgumentHelp("An argument, as JSON. Repeat --arg for several.", valueName: "json"))
     var input: [String] = []
 
     @Option(
-        help: .file("A file with one argument, as JSON; - for standard input. May be repeated."), completion: .file())
+        help: .file("A file with one argument, as JSON; - for standard input."), completion: .file())
     var inputFile: [String] = []
 
     var count: Int { input.count + inputFile.count }

@@ -42,7 +42,16 @@ struct PriorityOptions: ParsableArguments {
     @Option(help: "The tenant or group that gets a fair share of the task queue.") var fairnessKey: String?
     @Option(help: "The relative size of that share.") var fairnessWeight: Float?
 
-    var isGiven: Bool { priority != nil || fairnessKey != nil || fairnessWeight != nil }
+    var isGiven: Bool { !paths.isEmpty }
+
+    /// The given fields, as an update mask names them from protocol level 8.
+    var paths: [String] {
+        let fields: [(name: String, isGiven: Bool)] = [
+            ("priority_key", priority != nil), ("fairness_key", fairnessKey != nil),
+            ("fairness_weight", fairnessWeight != nil),
+        ]
+        return fields.filter(\.isGiven).map { "priority.\($0.name)" }
+    }
 
     /// Takes and returns an encoded `Priority`.
     func applied(to old: [UInt8]) -> [UInt8] {

@@ -31,13 +31,13 @@ extension WorkflowCommands {
                 let views = answer.workflows.map { SummaryView($0, waits[$0], failures[$0.runID.description]) }
                 return Console.json(ListView(workflows: views, nextPage: answer.nextPageToken))
             }
-            let hasSwiftRuns = answer.workflows.contains(where: \.isSwift)
+            let showsOwners = answer.workflows.isEmpty || answer.workflows.contains(where: \.isSwift)
             let hasOpenRuns = answer.workflows.contains { !$0.status.isEnded }
             let last = failures.isEmpty ? "WAITS FOR" : hasOpenRuns ? "WAITS FOR / FAILURE" : "FAILURE"
             Console.table(
                 [
-                    "WORKFLOW", "RUN", "TYPE", "STATUS", hasSwiftRuns ? "OWNER" : "QUEUE",
-                    hasSwiftRuns ? "STEPS" : "EVENTS", "AGE", last,
+                    "WORKFLOW", "RUN", "TYPE", "STATUS", showsOwners ? "OWNER" : "QUEUE",
+                    showsOwners ? "STEPS" : "EVENTS", "AGE", last,
                 ],
                 answer.workflows.map { run -> [String] in
                     let failure = failures[run.runID.description].map {

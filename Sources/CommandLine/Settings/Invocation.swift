@@ -45,6 +45,7 @@ struct Invocation {
         let variables = SettingsEnvironment(environment)
         let file = try takeConfigFlag().map { ($0, "--config") } ?? variables.file.map { ($0, "RAFTORAL_CONFIG") }
         settingsFile = file?.0
+        if let released = ReleasedCommand(self.given) { warnings = released.dropOverridden(from: &self.given) }
         // `config check` reads the settings itself, as those of a node.
         if self.given.starts(with: ["config", "check"]) {
             (added, self.depth) = (file?.1 == "--config" ? ["--config=\(settingsFile ?? "")"] : [], 2)
@@ -173,8 +174,11 @@ struct Invocation {
         let isConnection = Self.connectionFlags.contains(setting.name) || setting.name.hasPrefix("tls")
         if isConnection || command.scope != .client { return true }
         if Self.editingCommands.contains(where: { given.starts(with: $0) }) || isGiven("like", command) { return false }
-        let isForActivities = given.first == "limit" || given.first == "batch"
-        return !["run-id", "build-id"].contains(setting.name) && !(isForActivities && setting.name == "task-queue")
+        if let released = ReleasedCommand(given) {
+            return released.settings.contains(setting.name) || Self.oneTimeFlags.contains(setting.name)
+        }
+        return !["run-id", "build-id"].contains(setting.name)
+            && !(given.first == "limit" && setting.name == "task-queue")
     }
 
     private mutating func add(_ setting: Setting, to command: CommandDescription) throws(SettingsFailure) {

@@ -42,6 +42,8 @@ extension Execution {
 
     /// Predicts the refusal of a reset from the limits that the run had. Its namespace may have higher ones by now.
     func lacksRoom(forResetTo eventID: Int64) -> Bool {
+        var limits = RunLimits.standard
+        if case .limits(let kept)? = state.limitsBox { limits = kept }
         let byteCountMax = Int(limits.historyByteCount)
         let byteCount = history.slice(from: 1, through: min(eventID, history.count)).count
         return eventID + 8 >= limits.eventCount || byteCount + min(64 << 10, byteCountMax / 16) >= byteCountMax

@@ -3,10 +3,12 @@ import RaftoralTemporalMessages
 
 // A repair is a reset that gives some steps another try, and keeps the outcomes of all others that were open at its point.
 extension Repair {
-    /// The plan of the repair holds only as long as the workflow has done nothing more.
+    /// The plan of the repair holds only as long as the workflow has done nothing more, and nobody has cancelled or terminated it.
     func requireUnchanged(_ base: Execution, newest: Execution?) throws(ExecutionRejection) {
         if base.isRunning, base.state.function?.stalled.isEmpty == true { throw .outdated }
-        guard newest === base, base.workflowTask.previousStartedEventID == previousStartedEventID else {
+        guard newest === base, base.workflowTask.previousStartedEventID == previousStartedEventID,
+            base.isRunning || !wasRunning, base.state.isCancelRequested == wasCancelRequested
+        else {
             throw .outdated
         }
     }

@@ -113,7 +113,8 @@ struct RepairPlanner {
         (reset.request.workflowExecution, reset.request.workflowTaskFinishEventID) = (run.execution, point.eventID)
         reset.repair = Repair(
             previousStartedEventID: run.workflowTask.previousStartedEventID,
-            retriedEventIDs: point.retried.filter { $0 < point.eventID }.ordered(), keptEventIDs: point.kept.ordered())
+            retriedEventIDs: point.retried.filter { $0 < point.eventID }.ordered(), keptEventIDs: point.kept.ordered(),
+            wasRunning: run.isRunning, wasCancelRequested: run.state.isCancelRequested)
         repair.resets.append(reset)
     }
 

@@ -8314,7 +8314,7 @@ const ProtobufCMessageDescriptor raftoral__engine__reset_execution__descriptor =
   (ProtobufCMessageInit) raftoral__engine__reset_execution__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptors[5] =
 {
   {
     "previous_started_event_id",
@@ -8352,16 +8352,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__repair__field_descriptor
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "was_running",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Repair, was_running),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "was_cancel_requested",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__Repair, was_cancel_requested),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__repair__field_indices_by_name[] = {
   2,   /* field[2] = kept_event_ids */
   0,   /* field[0] = previous_started_event_id */
   1,   /* field[1] = retried_event_ids */
+  4,   /* field[4] = was_cancel_requested */
+  3,   /* field[3] = was_running */
 };
 static const ProtobufCIntRange raftoral__engine__repair__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
 {
@@ -8371,7 +8397,7 @@ const ProtobufCMessageDescriptor raftoral__engine__repair__descriptor =
   "Raftoral__Engine__Repair",
   "raftoral.engine",
   sizeof(Raftoral__Engine__Repair),
-  3,
+  5,
   raftoral__engine__repair__field_descriptors,
   raftoral__engine__repair__field_indices_by_name,
   1,  raftoral__engine__repair__number_ranges,

@@ -2161,11 +2161,16 @@ public struct Repair: ComparedByEncoding {
     public var retriedEventIDs: [Int64]
     /// Of a Swift run: checkpoints after the point whose steps began before it.
     public var keptEventIDs: [Int64]
+    /// When the repair was planned, as is the next field.
+    public var wasRunning: Bool
+    public var wasCancelRequested: Bool
 
-    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = []) {
+    public init(previousStartedEventID: Int64 = 0, retriedEventIDs: [Int64] = [], keptEventIDs: [Int64] = [], wasRunning: Bool = false, wasCancelRequested: Bool = false) {
         self.previousStartedEventID = previousStartedEventID
         self.retriedEventIDs = retriedEventIDs
         self.keptEventIDs = keptEventIDs
+        self.wasRunning = wasRunning
+        self.wasCancelRequested = wasCancelRequested
     }
 }
 
@@ -2186,10 +2191,14 @@ extension Repair: ProtobufMessage {
         self.init(
             previousStartedEventID: raw.pointee.previous_started_event_id,
             retriedEventIDs: FieldReader.numbers(raw.pointee.n_retried_event_ids, raw.pointee.retried_event_ids),
-            keptEventIDs: FieldReader.numbers(raw.pointee.n_kept_event_ids, raw.pointee.kept_event_ids))
+            keptEventIDs: FieldReader.numbers(raw.pointee.n_kept_event_ids, raw.pointee.kept_event_ids),
+            wasRunning: raw.pointee.was_running != 0,
+            wasCancelRequested: raw.pointee.was_cancel_requested != 0)
     }
 
     public func write(to writer: inout FieldWriter) {
+        if self.wasCancelRequested { writer.varint(5, self.wasCancelRequested ? 1 : 0) }
+        if self.wasRunning { writer.varint(4, self.wasRunning ? 1 : 0) }
         if !self.keptEventIDs.isEmpty { let mark = writer.count; for element in self.keptEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(3, since: mark) }
         if !self.retriedEventIDs.isEmpty { let mark = writer.count; for element in self.retriedEventIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(2, since: mark) }
         if self.previousStartedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.previousStartedEventID)) }

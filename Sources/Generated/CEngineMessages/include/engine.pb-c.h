@@ -1463,10 +1463,15 @@ struct  Raftoral__Engine__Repair
    */
   size_t n_kept_event_ids;
   int64_t *kept_event_ids;
+  /*
+   * when the repair was planned, as is the next field
+   */
+  protobuf_c_boolean was_running;
+  protobuf_c_boolean was_cancel_requested;
 };
 #define RAFTORAL__ENGINE__REPAIR__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__repair__descriptor) \
-    , 0, 0,NULL, 0,NULL }
+    , 0, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*

@@ -84,6 +84,22 @@ final class AdmissionTests: XCTestCase {
         }
     }
 
+    func test_roundsWithoutTasksDoNotHideAStandingBacklog() {
+        for (entryCount, isLimited) in [(20, true), (200, false)] {
+            let node = ModelNode()
+            node.commandTime = 10_000
+            node.flood(2_000, .start, of: "loud")
+            node.flood(200, .report, of: "loud")
+            node.turn(count: 160)
+            for round in 0..<240 {
+                for _ in 0..<(round % 4 == 0 ? 64 : 0) { node.admission.noteBacklog() }
+                for _ in 0..<entryCount { node.admission.noteActivity(of: "loud") }
+                node.turn()
+            }
+            XCTAssertEqual(node.doneCounts["loud"], 200 + (isLimited ? 8 : 512))
+        }
+    }
+
     func test_onceWorkersAreBehindOneWriteTakesHalfOfTheRoomForStarts() throws {
         let node = ModelNode()
         node.commandTime = 10_000

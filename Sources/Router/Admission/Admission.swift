@@ -100,7 +100,7 @@ package final class Admission {
             guard lane.kind == .start else { return true }
             // Only a flood of starts competes with the namespace's own workers.
             let isFlood = !lane.waiting.isEmpty || window.isFallingBehind
-            let byteCountMax = isFlood ? window.startByteCount : AdmissionWindow.loneStartByteCount
+            let byteCountMax = isFlood ? window.floodByteCount : AdmissionWindow.loneStartByteCount
             if lane.flyingByteCount < byteCountMax, !(isFlood && window.isBurstFull) { return true }
         }
         return tenant.flyingByteCount < window.byteCount
@@ -215,7 +215,7 @@ package final class Admission {
         tenant.flyingByteCount += byteCount
         lane.flyingByteCount += byteCount
         if lane.kind == .start { window.noteStart(byteCount: byteCount) }
-        noteActivity(of: tenant.name)
+        noteUse(by: tenant.name)
         return Ticket(tenant: tenant, lane: lane, byteCount: byteCount)
     }
 
@@ -234,6 +234,11 @@ package final class Admission {
 
     /// The log tells each node about the namespaces whose callers use other nodes.
     package func noteActivity(of namespace: String) {
+        window.noteEntry()
+        noteUse(by: namespace)
+    }
+
+    private func noteUse(by namespace: String) {
         guard activeName?.isExactly(namespace) != true else { return }
         if activeName != nil { sharedUntil = clock.now + .milliseconds(Self.sharingMilliseconds) }
         activeName = namespace

@@ -29,12 +29,18 @@ struct AdmissionWindow {
     private static let streaksOfSmallSteps = -16...64
     /// After so many slow rounds with such tasks, the starts take the node's time away from the workers.
     private static let roundsOfPassingOverload = 32
+    /// Workers have a standing backlog while they take more than one waiting task for so many other entries of the log.
+    private static let entriesPerWaitingTask = 3
+    /// A node without calls of its own has no rounds, so its balance would grow without this bound.
+    private static let balanceMax = 4_096
+    /// The rounds over which that share is averaged.
+    private static let roundsOfBalance = 8
     /// The starts that a namespace may have in flight while its workers catch up on an overloaded node.
     static let startByteCountMin = 32 << 10
 
     private(set) var byteCount = Self.windowByteCountMin
     /// How much of a flood of starts the workers keep up with. It shrinks while they keep taking tasks that had to wait.
-    private(set) var startByteCount = Self.windowByteCountMin
+    private var startByteCount = Self.windowByteCountMin
     /// The starts since a command has last ended. They will share one write of the log.
     private var burstByteCount = 0
     /// The time of a command on an idle node. It begins low, because the first command may meet a flood.
@@ -45,6 +51,8 @@ struct AdmissionWindow {
     private var streak = 0
     /// The rounds in a row in which workers have taken tasks that had to wait, or none if this is negative.
     private var backlogStreak = 0
+    /// Positive during a standing backlog. That has rounds without any task, when all workers are busy or the store is being read.
+    private var backlogBalance = 0
     private var round = Round(start: 0)
     private var probe = Probe()
 
@@ -74,6 +82,12 @@ struct AdmissionWindow {
         startByteCount < Self.loneStartByteCount && burstByteCount >= max(Self.windowByteCountMin, startByteCount / 2)
     }
 
+    /// The starts of a flood that may be in flight. Halving them ends a backlog before it outgrows the memory of its queue.
+    var floodByteCount: Int { hasStandingBacklog ? max(Self.startByteCountMin, startByteCount / 2) : startByteCount }
+
+    /// One waiting task in each round is too few to count.
+    private var hasStandingBacklog: Bool { backlogBalance > Self.entriesPerWaitingTask * Self.roundsOfBalance }
+
     var isProbing: Bool { probe.remainingRoundCount > 0 }
 
     var targetTime: Nanoseconds {
@@ -95,7 +109,12 @@ struct AdmissionWindow {
 
     mutating func noteStart(byteCount: Int) { burstByteCount &+= byteCount }
 
-    mutating func noteBacklog() { round.hasBacklog = true }
+    mutating func noteEntry() { backlogBalance = max(backlogBalance - 1, -Self.balanceMax) }
+
+    mutating func noteBacklog() {
+        backlogBalance = min(backlogBalance + Self.entriesPerWaitingTask, Self.balanceMax)
+        round.hasBacklog = true
+    }
 
     /// - Parameters:
     ///   - isLight: the namespace had less than the smallest window in flight beside this work.
@@ -146,7 +165,8 @@ struct AdmissionWindow {
 
     /// A start causes tasks for several rounds, so large steps would swing between idle workers and a backlog.
     private mutating func resizeStarts(isWanted: Bool) {
-        backlogStreak = round.hasBacklog ? max(backlogStreak, 0) + 1 : min(backlogStreak, 0) - 1
+        backlogBalance -= backlogBalance / Self.roundsOfBalance
+        backlogStreak = round.hasBacklog || hasStandingBacklog ? max(backlogStreak, 0) + 1 : min(backlogStreak, 0) - 1
         let step = startByteCount / (isWanted && Self.streaksOfSmallSteps.contains(backlogStreak) ? 128 : 16)
         if !isWanted || backlogStreak > Self.roundsOfPassingBacklog {
             let byteCountMin = isFallingBehind ? Self.startByteCountMin : Self.windowByteCountMin

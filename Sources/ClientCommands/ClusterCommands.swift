@@ -15,7 +15,8 @@ package enum ClusterCommands {
     }
 
     struct Status: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "status", abstract: "Show every node of the cluster.")
+        static let configuration = CommandConfiguration(
+            commandName: "status", abstract: "Show every node of the cluster.")
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -96,7 +97,8 @@ package enum ClusterCommands {
     }
 
     struct TransferLeader: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "transfer-leader", abstract: "Transfer the leadership of a group to a node.")
+        static let configuration = CommandConfiguration(
+            commandName: "transfer-leader", abstract: "Transfer the leadership of a group to a node.")
         @OptionGroup var options: ClientOptions
         @Argument(help: "The node's id.") var node: UInt64
         @Option(help: "The group: 0 has the membership, 1 workflows and variables.")

@@ -123,7 +123,8 @@ package struct EndpointCommand: ParsableCommand {
 
     struct Delete: ClientCommand {
         static let configuration = CommandConfiguration(
-            commandName: "delete", abstract: "Delete an endpoint.", discussion: "Its operations that no handler has started yet fail.")
+            commandName: "delete", abstract: "Delete an endpoint.",
+            discussion: "Its operations that no handler has started yet fail.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name

@@ -6,7 +6,8 @@ import RaftoralMessages
 extension ClusterCommands {
     struct Members: ClientCommand {
         static let configuration = CommandConfiguration(
-            commandName: "members", abstract: "Show the members, and their role in each group as the group's leader sees it.")
+            commandName: "members",
+            abstract: "Show the members, and their role in each group as the group's leader sees it.")
         @OptionGroup var options: ClientOptions
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -70,7 +71,8 @@ extension ClusterCommands {
 
     struct Replace: ClientCommand {
         static let configuration = CommandConfiguration(
-            commandName: "replace", abstract: "Replace a node, which may be up or down, by another one that has joined.",
+            commandName: "replace",
+            abstract: "Replace a node, which may be up or down, by another one that has joined.",
             discussion: """
                 Start the new node first: raftoral serve --peers …. This command waits until it has caught up in every group, \
                 then removes the old one. It can be repeated at any time.
@@ -102,7 +104,10 @@ extension ClusterCommands {
 }
 
 struct RemovalOptions: ParsableArguments {
-    @Option(help: .duration("How long to wait until every group works without the node, such as 5m. A number counts seconds, and 0 does not wait."), transform: TimeSpan.waitSeconds)
+    @Option(
+        help: .duration(
+            "How long to wait until every group works without the node, such as 5m. A number counts seconds, and 0 does not wait."
+        ), transform: TimeSpan.waitSeconds)
     var wait: UInt64 = 300
 
     @Flag(help: "Remove the node even if too few live voters remain. Groups keep it until they can work without it.")

@@ -18,7 +18,8 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show an operation, and why it waits.")
+        static let configuration = CommandConfiguration(
+            commandName: "describe", abstract: "Show an operation, and why it waits.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -35,7 +36,8 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "list", abstract: "List operations: the open ones first, newest first.")
+        static let configuration = CommandConfiguration(
+            commandName: "list", abstract: "List operations: the open ones first, newest first.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
@@ -62,7 +64,8 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct Cancel: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "cancel", abstract: "Ask the handler of an operation to cancel it.")
+        static let configuration = CommandConfiguration(
+            commandName: "cancel", abstract: "Ask the handler of an operation to cancel it.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -78,7 +81,8 @@ package struct OperationCommand: ParsableCommand {
     }
 
     struct Terminate: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "terminate", abstract: "End an operation at once. Its handler continues.")
+        static let configuration = CommandConfiguration(
+            commandName: "terminate", abstract: "End an operation at once. Its handler continues.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target

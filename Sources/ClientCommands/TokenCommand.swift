@@ -20,9 +20,12 @@ package struct TokenCommand: ParsableCommand {
         @Option(help: "reader, operator, worker, backup or admin; ROLE:NAMESPACE for one namespace. May be repeated.")
         var role = ["reader"]
         @Option(
-            help: .duration("The time after which nodes refuse it, such as 90d. Default: never."), transform: TimeSpan.argument)
+            help: .duration("The time after which nodes refuse it, such as 90d. Default: never."),
+            transform: TimeSpan.argument)
         var expiresIn: TimeSpan?
-        @Option(help: "A new file for the token, which only you can read. Then only the line is printed.", completion: .file())
+        @Option(
+            help: "A new file for the token, which only you can read. Then only the line is printed.",
+            completion: .file())
         var save: String?
         @Option(name: .shortAndLong, help: "The output format.") var output = OutputFormat.table
 

@@ -4,7 +4,8 @@ import RaftoralMessages
 extension ClusterCommands {
     struct Upgrade: ClientCommand {
         static let configuration = CommandConfiguration(
-            commandName: "upgrade", abstract: "Convert the Swift workflows of an earlier version into the present format.",
+            commandName: "upgrade",
+            abstract: "Convert the Swift workflows of an earlier version into the present format.",
             discussion: """
                 Until then they run as before, and clients of Temporal's API cannot start Swift workflows. The command first \
                 makes a backup, through the first node of --address that can make it: the only way back is to restore it. \

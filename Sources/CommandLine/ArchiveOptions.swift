@@ -21,7 +21,8 @@ struct ArchiveOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "How far back a restore stays possible, such as 7d. Older objects are deleted. Default: keep all.", valueName: "duration"),
+            "How far back a restore stays possible, such as 7d. Older objects are deleted. Default: keep all.",
+            valueName: "duration"),
         transform: TimeSpan.argument)
     var archiveKeep: TimeSpan?
 

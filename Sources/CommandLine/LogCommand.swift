@@ -30,7 +30,8 @@ struct LogCommand: ParsableCommand {
 
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "verify", abstract:
+            commandName: "verify",
+            abstract:
                 "Check the log and every page of the state stores. If one is damaged, exit with 1 and name the file.")
         @OptionGroup var target: Target
 

@@ -93,23 +93,36 @@ struct RaftoralCommand: ParsableCommand {
             """,
         version: Version.text,
         groupedSubcommands: [
-            CommandGroup(name: "Workflow", subcommands: [
-                StatusCommand.self, WorkflowCommand.self, ActivityCommand.self, ScheduleCommand.self, BatchCommand.self,
-                OperationCommand.self, WebhookCommand.self, VariableCommand.self, UICommand.self,
-            ]),
-            CommandGroup(name: "Worker and namespace", subcommands: [
-                QueueCommand.self, WorkerCommand.self, DeploymentCommand.self, LimitCommand.self, NamespaceCommand.self,
-                SearchAttributeCommand.self, EndpointCommand.self,
-            ]),
-            CommandGroup(name: "Server", subcommands: [
-                DevCommand.self, ServerCommand.self, TestServerCommand.self, ServeCommand.self, ClusterCommand.self,
-                ConfigCommand.self, LogCommand.self,
-            ]),
-            CommandGroup(name: "Backup and migration", subcommands: [
-                BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, StandbyCommand.self, ImportCommand.self,
-                ExportCommand.self,
-            ]),
-            CommandGroup(name: "Setup", subcommands: [LoginCommand.self, LogoutCommand.self, TokenCommand.self, CompletionCommand.self]),
+            CommandGroup(
+                name: "Workflow",
+                subcommands: [
+                    StatusCommand.self, WorkflowCommand.self, ActivityCommand.self, ScheduleCommand.self,
+                    BatchCommand.self,
+                    OperationCommand.self, WebhookCommand.self, VariableCommand.self, UICommand.self,
+                ]),
+            CommandGroup(
+                name: "Worker and namespace",
+                subcommands: [
+                    QueueCommand.self, WorkerCommand.self, DeploymentCommand.self, LimitCommand.self,
+                    NamespaceCommand.self,
+                    SearchAttributeCommand.self, EndpointCommand.self,
+                ]),
+            CommandGroup(
+                name: "Server",
+                subcommands: [
+                    DevCommand.self, ServerCommand.self, TestServerCommand.self, ServeCommand.self, ClusterCommand.self,
+                    ConfigCommand.self, LogCommand.self,
+                ]),
+            CommandGroup(
+                name: "Backup and migration",
+                subcommands: [
+                    BackupCommand.self, RestoreCommand.self, ArchiveCommand.self, StandbyCommand.self,
+                    ImportCommand.self,
+                    ExportCommand.self,
+                ]),
+            CommandGroup(
+                name: "Setup",
+                subcommands: [LoginCommand.self, LogoutCommand.self, TokenCommand.self, CompletionCommand.self]),
         ],
         defaultSubcommand: ServeCommand.self)
 }

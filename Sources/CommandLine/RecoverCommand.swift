@@ -11,7 +11,8 @@ extension ClusterCommand {
     /// Works on the files of a stopped node; asks no other one.
     struct Recover: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "recover", abstract: "Make a new cluster of one node from a stopped survivor, when a majority is lost permanently.",
+            commandName: "recover",
+            abstract: "Make a new cluster of one node from a stopped survivor, when a majority is lost permanently.",
             discussion: """
                 Prints what the survivor has and what may be lost, and asks before it makes the cluster. The new cluster has \
                 an id of its own, and its node a new one, so that nodes of the old cluster cannot join it. Keep a copy of \
@@ -19,7 +20,8 @@ extension ClusterCommand {
                 and empty data directories.
                 """)
 
-        @Option(name: .customLong("data-dir"), help: "The survivor's data directory.", completion: .directory) var dataDirectory: String
+        @Option(name: .customLong("data-dir"), help: "The survivor's data directory.", completion: .directory)
+        var dataDirectory: String
         @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
         var address: HostPort
         @Flag(name: .shortAndLong, help: "Do not ask for confirmation.") var yes = false

@@ -9,7 +9,8 @@ struct ResourceOptions: ParsableArguments {
         transform: MemorySize.argument)
     var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
 
-    @Option(help: .duration("The shortest retention that a namespace may be given, from 1s."), transform: TimeSpan.argument)
+    @Option(
+        help: .duration("The shortest retention that a namespace may be given, from 1s."), transform: TimeSpan.argument)
     var minRetention = TimeSpan(seconds: Int64(WorkflowLimits().retentionMillisecondsMin / 1000))
 
     @Option(help: ConfigOption.help, completion: .file()) var config: String?

@@ -13,7 +13,8 @@ struct RestoreCommand: ParsableCommand {
             workflows continue. The new cluster has an id of its own, and does not know the nodes of the old one.
             """)
     @Option(help: "The file that 'raftoral backup' has written.") var from: String
-    @Option(name: .customLong("data-dir"), help: "An empty directory, or one that does not exist.", completion: .directory)
+    @Option(
+        name: .customLong("data-dir"), help: "An empty directory, or one that does not exist.", completion: .directory)
     var dataDirectory: String
     @Option(help: "HOST:PORT at which other nodes will reach this one.", transform: HostPort.argument)
     var address: HostPort

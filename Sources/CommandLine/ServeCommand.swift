@@ -33,7 +33,10 @@ struct ServeCommand: NodeCommand {
     @Flag(help: "Keep everything in memory: nothing survives the end of the process.")
     var inMemory = false
 
-    @Option(help: .duration("How long to try --peers, such as 2m. A number counts seconds. With --bootstrap-expect there is no limit."), transform: TimeSpan.waitSeconds)
+    @Option(
+        help: .duration(
+            "How long to try --peers, such as 2m. A number counts seconds. With --bootstrap-expect there is no limit."),
+        transform: TimeSpan.waitSeconds)
     var discoveryTimeout: UInt64 = 30
 
     @Flag(

@@ -7,7 +7,9 @@ package struct DeploymentCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "deployment", abstract: "Choose which version of your workers gets the work.",
         discussion: "A worker deployment and its versions appear when their workers poll.",
-        subcommands: [List.self, Describe.self, SetCurrent.self, Ramp.self, Rollback.self, Pin.self, Unpin.self, Delete.self])
+        subcommands: [
+            List.self, Describe.self, SetCurrent.self, Ramp.self, Rollback.self, Pin.self, Unpin.self, Delete.self,
+        ])
 
     package init() {}
 
@@ -21,7 +23,8 @@ package struct DeploymentCommand: ParsableCommand {
         @Option(name: .build, help: "The build id of the version.") var build: String?
         @Flag(help: "Use the unversioned workers instead of a --build.") var unversioned = false
         @Flag(help: "Proceed even if the version has no workers, or lacks a busy task queue.") var force = false
-        @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.") var identity = "raftoral"
+        @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.") var identity =
+            "raftoral"
 
         var isNamed: Bool { (build?.isEmpty == false) != unversioned }
     }
@@ -44,7 +47,8 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show the versions, and the runs pinned to each.")
+        static let configuration = CommandConfiguration(
+            commandName: "describe", abstract: "Show the versions, and the runs pinned to each.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
@@ -72,12 +76,15 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Ramp: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "ramp", abstract: "Send a percentage of new and auto-upgrading workflows to another version.")
+        static let configuration = CommandConfiguration(
+            commandName: "ramp", abstract: "Send a percentage of new and auto-upgrading workflows to another version.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Target
         @OptionGroup var change: Change
-        @Option(name: [.long, .customLong("percentage")], help: "The share of workflows, such as 25 or 25%.", transform: Spelling.percentage) var percent: Float?
+        @Option(
+            name: [.long, .customLong("percentage")], help: "The share of workflows, such as 25 or 25%.",
+            transform: Spelling.percentage) var percent: Float?
         @Flag(help: "End the ramp.") var end = false
 
         func validate() throws {
@@ -115,7 +122,8 @@ package struct DeploymentCommand: ParsableCommand {
     }
 
     struct Unpin: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "unpin", abstract: "Remove the override of a running workflow.")
+        static let configuration = CommandConfiguration(
+            commandName: "unpin", abstract: "Remove the override of a running workflow.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
@@ -137,7 +145,8 @@ package struct DeploymentCommand: ParsableCommand {
         @OptionGroup var target: Target
         @Option(name: .build, help: "Delete only the version with this build id.") var build: String?
         @Flag(help: "Proceed even if open workflows are pinned to the version.") var force = false
-        @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.") var identity = "raftoral"
+        @Option(help: "Who makes the change. It must match the deployment's manager, if there is one.") var identity =
+            "raftoral"
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
             if let build {

@@ -33,7 +33,8 @@ package enum HelpLayout {
         let entries = sections[index].entries.filter { !$0.hasPrefix("  --version  ") }
         let common = entries.filter { isClient && (commonFlags.contains(flag(of: $0)) || flag(of: $0) == "--help") }
         let own = entries.filter { !common.contains($0) }
-        sections[index].entries = own.filter { flag(of: $0) == "--address" } + own.filter { flag(of: $0) != "--address" }
+        sections[index].entries =
+            own.filter { flag(of: $0) == "--address" } + own.filter { flag(of: $0) != "--address" }
         sections.append(Section(title: "COMMON OPTIONS:", entries: common))
 
         var head = lines[..<end].map(String.init)

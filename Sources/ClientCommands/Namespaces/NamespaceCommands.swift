@@ -52,7 +52,8 @@ package struct NamespaceCommand: ParsableCommand {
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
-        @Option(help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
+        @Option(
+            help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
         var retention = TimeSpan.forever
         @OptionGroup var details: Details
         @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions
@@ -73,7 +74,8 @@ package struct NamespaceCommand: ParsableCommand {
     }
 
     struct Describe: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "describe", abstract: "Show a namespace with its usage and limits.")
+        static let configuration = CommandConfiguration(
+            commandName: "describe", abstract: "Show a namespace with its usage and limits.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
@@ -109,14 +111,16 @@ package struct NamespaceCommand: ParsableCommand {
 
     struct Update: ClientCommand {
         static let configuration = CommandConfiguration(
-            commandName: "update", abstract: "Change the retention, the details, the quotas or the limits of a namespace.",
+            commandName: "update",
+            abstract: "Change the retention, the details, the quotas or the limits of a namespace.",
             discussion:
                 "A shorter retention deletes the runs that ended earlier: the command counts them, and asks on a terminal. A longer one brings none back."
         )
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var target: Name
-        @Option(help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
+        @Option(
+            help: .duration("How long ended runs are kept, such as 30d, 12h or forever."), transform: TimeSpan.argument)
         var retention: TimeSpan?
         @OptionGroup var details: Details
         @OptionGroup(title: "Quotas and limits, for an admin of the whole cluster") var limits: NamespaceLimitOptions

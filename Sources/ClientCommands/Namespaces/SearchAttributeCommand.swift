@@ -85,7 +85,8 @@ package struct SearchAttributeCommand: ParsableCommand {
 
         func validate() throws {
             guard !yes else { return }
-            throw ValidationError("Filters and workflows that still use the attribute will get errors. Confirm with --yes.")
+            throw ValidationError(
+                "Filters and workflows that still use the attribute will get errors. Confirm with --yes.")
         }
 
         func run(_ client: ClusterClient) async throws(ClientFailure) {
@@ -95,7 +96,8 @@ package struct SearchAttributeCommand: ParsableCommand {
                     "namespace \(scope.name) has no custom search attribute '\(name)'"
                         + "\n  • 'raftoral search-attribute list' lists them.", .notFound)
             }
-            try await client.delete(Temporal.RemoveSearchAttributesRequest(searchAttributes: [name], namespace: scope.name))
+            try await client.delete(
+                Temporal.RemoveSearchAttributesRequest(searchAttributes: [name], namespace: scope.name))
             client.report(["deleted": name], "✓ search attribute \(name) is deleted")
         }
     }

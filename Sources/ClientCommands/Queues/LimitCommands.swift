@@ -13,11 +13,14 @@ package struct LimitCommand: ParsableCommand {
     struct Target: ParsableArguments {
         @Option(help: "Limit the workflows of this type.") var type: String = ""
         @Option(help: "With --type: a separate limit for each value of this search attribute.") var per: String = ""
-        @Option(name: [.long, .customLong("queue")], help: "Limit the activities of this task queue.") var taskQueue: String = ""
+        @Option(name: [.long, .customLong("queue")], help: "Limit the activities of this task queue.") var taskQueue:
+            String = ""
         @Flag(help: "With --task-queue: a separate limit for each fairness key.") var perKey = false
 
         func validate() throws {
-            guard type.isEmpty != taskQueue.isEmpty else { throw ValidationError("Give either --type or --task-queue.") }
+            guard type.isEmpty != taskQueue.isEmpty else {
+                throw ValidationError("Give either --type or --task-queue.")
+            }
             guard type.isEmpty ? per.isEmpty : !perKey else {
                 throw ValidationError("--per belongs to --type, and --per-key to --task-queue.")
             }
@@ -46,7 +49,8 @@ package struct LimitCommand: ParsableCommand {
     }
 
     struct Remove: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "remove", abstract: "Remove a limit. The work that waits for a slot starts.")
+        static let configuration = CommandConfiguration(
+            commandName: "remove", abstract: "Remove a limit. The work that waits for a slot starts.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption
@@ -60,7 +64,8 @@ package struct LimitCommand: ParsableCommand {
     }
 
     struct List: ClientCommand {
-        static let configuration = CommandConfiguration(commandName: "list", abstract: "List the limits, with the counts of running and waiting work.")
+        static let configuration = CommandConfiguration(
+            commandName: "list", abstract: "List the limits, with the counts of running and waiting work.")
 
         @OptionGroup var options: ClientOptions
         @OptionGroup var scope: NamespaceOption

@@ -15,7 +15,8 @@ extension QueueCommand {
             let header = ["TASK QUEUE", "TYPE", "BACKLOG", "OLDEST", "TASKS/S", "WORKERS", "PROBLEM"]
             client.list("queues", answer.queues.map(QueueRow.init), header) { $0.cells(at: answer.nowMilliseconds) }
             if answer.omittedCount > 0 {
-                Console.error("! \(answer.omittedCount) more are not listed. 'raftoral queue describe NAME' shows any queue.")
+                Console.error(
+                    "! \(answer.omittedCount) more are not listed. 'raftoral queue describe NAME' shows any queue.")
             }
             if answer.learnsAboutWorkers, answer.queues.contains(where: { $0.workerCount == 0 }) {
                 Console.error("! The leader is new, so some workers may not have polled it yet.")
@@ -46,6 +47,9 @@ private struct QueueRow: Encodable {
         let oldest = oldestMilliseconds.map { age($0, now) } ?? ""
         let rate = (dispatchRate * 10).rounded() / 10
         let notes: [String?] = [problem.map { "▲ \($0)" }, similarTaskQueue.map { "(did you mean '\($0)'?)" }]
-        return [name, type, "\(backlog)", oldest, "\(rate)", "\(workerCount)", notes.compactMap { $0 }.joined(separator: " ")]
+        return [
+            name, type, "\(backlog)", oldest, "\(rate)", "\(workerCount)",
+            notes.compactMap { $0 }.joined(separator: " "),
+        ]
     }
 }

@@ -12,7 +12,8 @@ package struct WorkerCommand: ParsableCommand {
     struct List: ClientCommand {
         static let configuration = CommandConfiguration(
             commandName: "list", abstract: "List the workers that send heartbeats, with their hosts and versions.",
-            discussion: "Older SDKs send no worker heartbeats. 'raftoral queue describe' shows all workers that poll a queue.")
+            discussion:
+                "Older SDKs send no worker heartbeats. 'raftoral queue describe' shows all workers that poll a queue.")
 
         @OptionGroup var options: ClientOptions
         @Option(name: .shortAndLong, help: "A filter, such as \"TaskQueue = 'orders'\".") var query: String = ""

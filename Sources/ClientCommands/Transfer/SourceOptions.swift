@@ -14,14 +14,17 @@ package struct SourceOptions: ParsableArguments {
     @Flag(help: "Use TLS to the source. Implied by an API key and by the other --from-tls flags.")
     var fromTls = false
 
-    @Option(help: "PEM file of the CAs of the source. Default: the system's CAs.", completion: .file()) var fromTlsCA: String?
+    @Option(help: "PEM file of the CAs of the source. Default: the system's CAs.", completion: .file()) var fromTlsCA:
+        String?
     @Option(help: "PEM file of the client certificate for the source.", completion: .file()) var fromTlsCert: String?
     @Option(help: "PEM file of the key of --from-tls-cert.", completion: .file()) var fromTlsKey: String?
 
     @Option(help: "The name that the certificate of the source must have. Default: the host of --from.")
     var fromTlsServerName: String?
 
-    @Option(help: "File whose first line is the source's API key. Default: RAFTORAL_FROM_API_KEY in the environment.", completion: .file())
+    @Option(
+        help: "File whose first line is the source's API key. Default: RAFTORAL_FROM_API_KEY in the environment.",
+        completion: .file())
     var fromApiKeyFile: String?
 
     @Option(help: "The maximum number of calls per second to the source. The rate falls while the source throttles.")

@@ -7,7 +7,8 @@ import RaftoralReactor
 extension ArchiveCommand {
     struct Extract: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "extract", abstract: "Write a backup of the newest state in the archive, or of an earlier one.",
+            commandName: "extract",
+            abstract: "Write a backup of the newest state in the archive, or of an earlier one.",
             discussion: "'raftoral restore' makes a new cluster from the file. The archive does not change.")
         @OptionGroup var options: Options
         @Option(help: "The file to write.", completion: .file()) var out: String

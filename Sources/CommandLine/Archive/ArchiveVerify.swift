@@ -8,7 +8,8 @@ import RaftoralReactor
 extension ArchiveCommand {
     struct Verify: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "verify", abstract: "Read every object of the archive. If one is missing or bad, exit with 1 and name it.")
+            commandName: "verify",
+            abstract: "Read every object of the archive. If one is missing or bad, exit with 1 and name it.")
         @OptionGroup var options: Options
         @Flag(help: "Also replay the whole log, and compare the result with each image. It needs 512MiB.") var deep =
             false

@@ -8,7 +8,8 @@ struct ConfigCommand: ParsableCommand {
 
     struct Check: ParsableCommand {
         static let configuration = CommandConfiguration(
-            commandName: "check", abstract: "List the mistakes in a node's settings, certificates, access rules and keys.",
+            commandName: "check",
+            abstract: "List the mistakes in a node's settings, certificates, access rules and keys.",
             discussion: """
                 It takes the flags, variables and settings file of 'raftoral serve'. It starts no node, calls no address \
                 and writes nothing. The exit code is 1 if there is a mistake.

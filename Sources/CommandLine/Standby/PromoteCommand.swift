@@ -12,7 +12,9 @@ extension StandbyCommand {
 
         @OptionGroup var location: ArchiveLocation
 
-        @Option(help: "The directory of the one standby, on this machine. No process needs to run on it.", completion: .directory)
+        @Option(
+            help: "The directory of the one standby, on this machine. No process needs to run on it.",
+            completion: .directory)
         var dataDir: String?
 
         @Option(help: "The addresses of running standbys, separated by commas.", transform: PeerList.argument)
@@ -32,10 +34,14 @@ extension StandbyCommand {
         @Flag(help: "Only say whether the promotion could begin. Nothing is written or stopped.")
         var check = false
 
-        @Option(help: .duration("How long to wait without progress, such as 2m, after the old cluster is fenced. A number counts seconds."), transform: TimeSpan.waitSeconds)
+        @Option(
+            help: .duration(
+                "How long to wait without progress, such as 2m, after the old cluster is fenced. A number counts seconds."
+            ), transform: TimeSpan.waitSeconds)
         var timeout: UInt64 = 60
 
-        @Option(help: .size("The memory for the replay, if no standby runs on --data-dir."), transform: MemorySize.argument)
+        @Option(
+            help: .size("The memory for the replay, if no standby runs on --data-dir."), transform: MemorySize.argument)
         var memory = MemorySize(byteCount: Limits.memoryByteCountDefault)
 
         @OptionGroup var file: ConfigOption

@@ -6,7 +6,8 @@ import RaftoralTransfer
 
 struct ImportCommand: ClientCommand {
     static let configuration = CommandConfiguration(
-        commandName: "import", abstract: "Import workflows from Temporal, including running ones, or from an export or a backup.",
+        commandName: "import",
+        abstract: "Import workflows from Temporal, including running ones, or from an export or a backup.",
         discussion: """
             Find the obstacles, and then move a namespace. The second command terminates the running workflows on Temporal:
               raftoral import --from temporal:7233 --namespace shop --check
@@ -18,7 +19,8 @@ struct ImportCommand: ClientCommand {
     @Option(help: "HOST:PORT of a Temporal server, or the path of an export or a backup.", completion: .file())
     var from = ""
     @OptionGroup var scope: NamespaceOption
-    @Option(name: .shortAndLong, help: "A filter that selects the runs, such as \"WorkflowType = 'Order'\".") var query = ""
+    @Option(name: .shortAndLong, help: "A filter that selects the runs, such as \"WorkflowType = 'Order'\".")
+    var query = ""
     @Option(name: .customLong("workflow-id"), help: "One workflow of an export, of a backup, or of the held runs.")
     var workflowID: String?
     @Flag(help: "Only read, and report the obstacles and the expected pause.") var check = false

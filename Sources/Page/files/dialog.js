@@ -48,6 +48,8 @@ export function command(program, flags, ...names) {
   if (codecOf(namespace) && [flags.input, flags.memo, flags.summary, flags.details].flat().some(Boolean)) {
     throw new NoCommand("The codec server encodes what you enter here. A raftoral command would send it unencoded.");
   }
+  // Some commands keep only the last of several --input.
+  if ([flags.input].flat().length > 1) flags = { ...flags, input: undefined, arg: flags.input };
   const all = { ...flags, namespace: namespace !== "default" && namespace, ...grpcTarget() };
   const options = Object.entries(all).flatMap(([flag, values]) => [values || []].flat().map((value) =>
     (value === true ? `--${flag}` : `--${flag}${value.startsWith("-") ? "=" : " "}${shellWord(value)}`)));

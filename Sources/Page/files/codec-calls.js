@@ -22,12 +22,12 @@ class Rejection extends Error {}
 
 /**
  * The payloads in a message.
- * @param {any} value @param {Payload[]} found
+ * @param {any} value @param {Payload[]} found @param {boolean} isMap users choose its names
  */
-function payloadsIn(value, found = []) {
+function payloadsIn(value, found = [], isMap = false) {
   if (!value || typeof value !== "object") return found;
   if (typeof value.data === "string" || typeof value.metadata?.encoding === "string") found.push(value);
-  else for (const name in value) if (!SKIPPED.has(name)) payloadsIn(value[name], found);
+  else for (const name in value) if (isMap || !SKIPPED.has(name)) payloadsIn(value[name], found, name === "fields");
   return found;
 }
 

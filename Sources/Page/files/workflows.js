@@ -141,6 +141,7 @@ export function workflows(visit) {
     list.rows && (list.rows.length ? [otherMatches(list), runTable(list, list.rows), h("p.meta", `Time zone: ${TIME_ZONE}`)]
       : nothing(list, hints ?? [])),
     list.pages.buttons(),
-    list.selected.size > 0 && selection(list),
+    // Without the overview, the filter for stuck runs would match all runs.
+    list.selected.size > 0 && shared.overview && selection(list),
   ];
 }

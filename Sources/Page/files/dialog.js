@@ -169,6 +169,10 @@ export function openAction(action) {
       event.preventDefault();
       submit();
     };
+    // An update can finish between the clicks of a double click, and its dialog stays open.
+    const onclick = (/** @type {MouseEvent} */ event) => {
+      if (event.detail > 1) event.preventDefault();
+    };
     const changed = () => {
       [requestId, problem] = [randomId(), ""];
       drawDialog();
@@ -177,7 +181,7 @@ export function openAction(action) {
       sections(fields, values, changed), action.preview?.(values), commandLine(),
       problem && h("p.notice.failed", { role: "alert" }, problem), answer && h("div.answer", { role: "status" }, answer),
       h("div.buttons", button("Close", closeDialog, { autofocus: !fields.length }),
-        h("button.primary", { class: action.isFinal && "final", disabled: !isAllowed || action.isReady?.() === false },
+        h("button.primary", { onclick, class: action.isFinal && "final", disabled: !isAllowed || action.isReady?.() === false },
           !isAllowed ? MISSING_ROLE : isBusy ? "Waiting…" : action.verb)));
   }
 

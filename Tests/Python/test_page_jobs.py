@@ -245,6 +245,7 @@ def test_the_codec_server_decodes_a_run_and_encodes_only_what_is_typed(tab, node
     tab.open("run", id=player.name, ns="vault", token="mine", codecEndpoint=f"{codec.url}/other")
     tab.shows('"Zoë"', '"note"', "declined", "at pay()", "HTTP 500 (unknown key)")
     act(tab, "Start again…", input='"Ada"', search_attribute="Customer=c8")
+    tab.shows('"Ada"', '"note"')
     after = started(player)
     assert unseal(after["input"].payloads[0]).data == b'"Ada"'
     assert (after["memo"], after["search_attributes"].indexed_fields["Customer"].data) == (before["memo"], b'"c8"')
@@ -255,6 +256,9 @@ def test_the_codec_server_decodes_a_run_and_encodes_only_what_is_typed(tab, node
 
 
 def test_a_faulty_codec_server_is_explained_and_nothing_is_sent_unencoded(tab, codec, player):
+    # The view of an earlier run would show the same fault.
+    tab.open("cluster")
+    tab.shows("Archived up to")
     player.namespace, codec.fault = "vault", "no CORS"
     player.start(input={"payloads": [secret("late")]})
     tab.open("run", id=player.name, ns="vault")

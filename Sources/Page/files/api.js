@@ -87,7 +87,7 @@ export async function call(method, request, options = {}) {
   if (isDue()) await (renewing ??= renewInTurn().finally(() => (renewing = undefined)));
   if (/[^ -~]/.test(token())) throw new CallError(Code.unauthenticated, "The token contains an invalid character. Copy it again.");
   const answer = await post(method, request, { ...options, bearer: token() });
-  await decodeAll(answer, Reflect.get(request, "namespace"));
+  await decodeAll(answer, Reflect.get(request, "namespace"), options.signal);
   return answer;
 }
 

@@ -44,11 +44,11 @@ export function markAsInput(payload) {
   return payload;
 }
 
-/** @param {unknown} answer of the node @param {string | undefined} namespace */
-export async function decodeAll(answer, namespace) {
+/** @param {unknown} answer of the node @param {string | undefined} namespace @param {AbortSignal} [signal] of its view */
+export async function decodeAll(answer, namespace, signal) {
   const server = namespace && codecOf(namespace);
   if (!server) return;
-  await import("./codec-calls.js").then((calls) => calls.decode(answer, server),
+  await import("./codec-calls.js").then((calls) => (signal?.aborted ? undefined : calls.decode(answer, server)),
     () => (codecState.problem = "A script of the web UI did not load. Reload this tab."));
 }
 

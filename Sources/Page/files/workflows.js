@@ -77,7 +77,7 @@ const otherMatches = ({ found, rows }) => found?.otherQueries &&
 
 /** @param {RunList} list @param {Child[]} hints */
 const nothing = (list, hints) => (list.query ? empty("No workflow matches",
-  list.text && h("p", list.isSearch ? "The search looks at workflow ids and run ids. To search by type or attribute, add a filter."
+  list.text && h("p", list.isSearch ? "The search matches workflow ids and run ids. To search by type or attribute, add a filter."
     : "Names and values in a filter are case-sensitive, and = compares the whole value."),
   otherMatches(list), hints.map((hint) => hint && h("p", hint)), link(href("workflows"), "Show all workflows"))
   : empty("No workflows yet"));

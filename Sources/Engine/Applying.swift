@@ -78,7 +78,7 @@ extension ExecutionMachine {
         }
         if !principal.isEmpty, rules.recordsCallers { change.principal = principal }
         // Most entries have a few.
-        change.effects.reserveCapacity(4)
+        change.effects.reserveCapacity(6)
         resetPieces.dropAbandoned(at: change.now)
         var result = ExecutionResult.done
         do throws(ExecutionRejection) {
@@ -131,8 +131,14 @@ extension ExecutionMachine {
             entropy.add(origin.sequence)
         }
         return Change(
-            index: context.index, now: context.timeMilliseconds, entropy: entropy.value, rules: rules, limits: limits,
-            injectedBugs: injectedBugs, zones: zones, endpoints: endpoints)
+            index: context.index, now: context.timeMilliseconds, entropy: entropy.value, rules: rules,
+            conditions: conditions ?? renewConditions())
+    }
+
+    private func renewConditions() -> Change.Conditions {
+        let renewed = Change.Conditions(limits: limits, injectedBugs: injectedBugs, zones: zones, endpoints: endpoints)
+        conditions = renewed
+        return renewed
     }
 
     func perform(_ command: ExecutionCommand, _ change: inout Change) throws(ExecutionRejection)

@@ -10,7 +10,7 @@ import RaftoralTemporalMessages
 public final class ExecutionMachine {
     public let group: GroupID
     /// The limits that decide what a command does come from `settings`; the others come from the node's configuration.
-    public internal(set) var limits: WorkflowLimits
+    public internal(set) var limits: WorkflowLimits { didSet { conditions = nil } }
     /// Nil in data of release 0.1.0, until a command gives them.
     public internal(set) var settings: MachineSettings?
     /// The newest time that a command came with, once there are settings.
@@ -22,7 +22,7 @@ public final class ExecutionMachine {
     /// The component that applies schedule commands.
     package var scheduler: (any Scheduler)?
     package private(set) lazy var weakTarget = WeakTarget(self)
-    package var zones = TimeZones()
+    package var zones = TimeZones() { didSet { conditions = nil } }
     package let endpoints = NexusEndpoints()
     package var deploymentChanges = DeploymentChanges()
     /// Nil once the group has nothing of release 0.1.0 in memory.
@@ -52,8 +52,10 @@ public final class ExecutionMachine {
     var owners = RunOwners()
     /// The effects that wait for the runtime of this node.
     var functionEffects: [Effect] = []
+    /// Cached for `makeChange`.
+    var conditions: Change.Conditions?
 
-    @_spi(Injected) public var injectedBugs = EngineInjectedBugs()
+    @_spi(Injected) public var injectedBugs = EngineInjectedBugs() { didSet { conditions = nil } }
 
     package struct Deadline: Comparable, Sendable {
         package let milliseconds: Int64
@@ -236,7 +238,9 @@ public final class ExecutionMachine {
     }
 
     func task(_ index: LogIndex) throws(ExecutionRejection) -> Execution {
-        guard let run = lookUp(.index(index)) else { throw .notFound("the run of this task is not known") }
+        guard let run = self.run(index) ?? lookUp(.index(index)) else {
+            throw .notFound("the run of this task is not known")
+        }
         guard run.namespace === scope else {
             throw .invalid("Operation requested with a token from a different namespace.")
         }

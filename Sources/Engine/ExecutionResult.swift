@@ -3,6 +3,8 @@ import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
 /// What follows from an applied command. The machine performs none of it.
+///
+/// Several loops copy each effect, so the cases with more than two words are indirect.
 public enum ExecutionEffect: Equatable, Sendable {
     /// A workflow task waits for a worker.
     case workflowTaskQueued(LogIndex)
@@ -13,12 +15,12 @@ public enum ExecutionEffect: Equatable, Sendable {
     /// An attempt that waited for a worker waits no more.
     case activityWithdrawn(LogIndex, scheduledEventID: Int64)
     /// A worker has the task: the one whose poll or offer has this request id.
-    case handedOut(requestID: String, TaskToken)
+    indirect case handedOut(requestID: String, TaskToken)
     case changed(LogIndex)
     case closed(LogIndex)
     case namespaceDeleted(Namespace.Number)
     /// A queue has other settings, or a slot of its limit is free.
-    case queueChanged(Namespace.Number, QueueKind, String)
+    indirect case queueChanged(Namespace.Number, QueueKind, String)
     /// The tasks of these queues go to other versions.
     case routingChanged(Namespace.Number, queues: [String])
     /// The run waits for a limit, or does so no more.
@@ -26,11 +28,11 @@ public enum ExecutionEffect: Equatable, Sendable {
     /// A run has changed that has Nexus operations or open callbacks to URLs, or has had operations until now.
     case nexusChanged(LogIndex)
     /// A worker does not accept an update; nothing is left of it.
-    case updateRejected(LogIndex, updateID: String, failure: [UInt8])
+    indirect case updateRejected(LogIndex, updateID: String, failure: [UInt8])
     /// The update has broken its workflow task; nothing is left of it.
-    case updateAborted(LogIndex, updateID: String)
+    indirect case updateAborted(LogIndex, updateID: String)
     /// The tasks that entries after this one hand out take the query along.
-    case queryAnnounced(LogIndex, queryID: String, query: [UInt8], at: LogIndex)
+    indirect case queryAnnounced(LogIndex, queryID: String, query: [UInt8], at: LogIndex)
     case queriesAnswered(LogIndex, [String: Temporal.WorkflowQueryResult])
     /// The worker could not send its answer to a task that had queries.
     case queriesTooLarge(LogIndex)

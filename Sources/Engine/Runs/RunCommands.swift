@@ -44,7 +44,7 @@ extension ExecutionCommand.Advance: AnyLevelCommand {
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         guard let run = engine.lookUp(.index(run)) else { return .done }
-        change.former = former
+        change.lookup = former.map { .found($0) }
         engine.update(run, &change) { $0.advance(&$1) }
         return .done
     }

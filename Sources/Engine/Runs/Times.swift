@@ -43,29 +43,37 @@ func shorter(_ one: Int64, _ other: Int64) -> Int64 { one == 0 ? other : other =
 // JSON, so it is shortened before it is proposed.
 
 extension Optional<Temporal.Duration> {
+    fileprivate var isTooLong: Bool {
+        guard let span = self, span.seconds >= 0 else { return false }
+        return span.seconds > Temporal.Duration.secondsMax || span.nanos > 999_999_999
+    }
+
     fileprivate mutating func shorten() {
-        guard let span = self, span.seconds > Temporal.Duration.secondsMax || span.nanos > 999_999_999,
-            span.seconds >= 0
-        else { return }
-        self = Temporal.Duration(milliseconds: span.milliseconds)
+        if isTooLong { self = Temporal.Duration(milliseconds: milliseconds) }
     }
 }
 
 extension Temporal.RetryPolicy {
+    /// The default of the longest wait is 100 times the first one.
+    private var hasLongDefault: Bool {
+        maximumInterval.milliseconds == 0 && initialInterval.milliseconds / 10 > Temporal.Duration.secondsMax
+    }
+
+    fileprivate var hasLongDurations: Bool { initialInterval.isTooLong || maximumInterval.isTooLong || hasLongDefault }
+
     package mutating func shortenDurations() {
         initialInterval.shorten()
         maximumInterval.shorten()
-        // Its default is 100 times the first wait.
-        if maximumInterval.milliseconds == 0, initialInterval.milliseconds / 10 > Temporal.Duration.secondsMax {
-            maximumInterval = Temporal.Duration(seconds: Temporal.Duration.secondsMax)
-        }
+        if hasLongDefault { maximumInterval = Temporal.Duration(seconds: Temporal.Duration.secondsMax) }
     }
 }
 
 extension Temporal.StartWorkflowExecutionRequest {
     public mutating func shortenDurations() {
         // The first change copies the request.
-        if workflowExecutionTimeout == nil, workflowRunTimeout == nil, retryPolicy == nil { return }
+        guard
+            workflowExecutionTimeout.isTooLong || workflowRunTimeout.isTooLong || retryPolicy?.hasLongDurations == true
+        else { return }
         workflowExecutionTimeout.shorten()
         workflowRunTimeout.shorten()
         retryPolicy?.shortenDurations()
@@ -73,6 +81,16 @@ extension Temporal.StartWorkflowExecutionRequest {
 }
 
 extension Temporal.Command {
+    /// False if `shortenDurations` would change nothing, which saves the caller a copy of the command.
+    package var hasLongDurations: Bool {
+        switch attributes {
+        case .startTimerCommandAttributes(let timer): timer.startToFireTimeout.isTooLong
+        case .scheduleActivityTaskCommandAttributes(let activity): activity.retryPolicy?.hasLongDurations ?? false
+        case .startChildWorkflowExecutionCommandAttributes, .continueAsNewWorkflowExecutionCommandAttributes: true
+        default: false
+        }
+    }
+
     public mutating func shortenDurations() {
         switch attributes {
         case .startTimerCommandAttributes(var timer):

@@ -315,7 +315,7 @@ package struct WorkflowTaskPart: RunPart {
     /// Hands the first task to the client that starts the run.
     func startEagerly(identity: String, _ change: inout Change) -> TaskToken? {
         guard run.state.workflowTask != nil else { return nil }
-        change.effects.removeAll { $0 == .workflowTaskQueued(run.id.index) }
+        change.withdraw(.workflowTaskQueued(run.id.index))
         return handOut(identity: identity, requestID: "\(change.index)", change)
     }
 

@@ -93,9 +93,7 @@ struct RunBuilder {
     }
 
     private func change(at milliseconds: Int64) -> Change {
-        Change(
-            index: 0, now: milliseconds, entropy: 0, rules: .newest, limits: WorkflowLimits(),
-            injectedBugs: EngineInjectedBugs())
+        Change(index: 0, now: milliseconds, entropy: 0, rules: .newest, conditions: .init())
     }
 
     private mutating func replay(_ event: Temporal.HistoryEvent, _ attributes: EventAttributes) {

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from swift import HEADER
 
+PROTO = Path(__file__).resolve().parents[2] / "proto/temporal/history.proto"
 # The parameters of each event's initializer, by the name of its type of event.
 Events = dict[str, str]
 
@@ -53,6 +54,15 @@ def accessors(events: Events) -> list[str]:
     ]
 
 
+def writer(events: Events) -> list[str]:
+    numbers = dict(re.findall(r"(\w+)EventAttributes \w+ = (\d+);", PROTO.read_text()))
+    cases = [
+        f"case .{name}EventAttributes(let event): writer.field({numbers[name[0].upper() + name[1:]]}) {{ event.write(to: &$0) }}"
+        for name in events
+    ]
+    return ["/// Writes the attributes as a field of their event.", *switch("func writeField(to writer: inout FieldWriter)", cases)]
+
+
 def constructor(name: str, case: str, parameters: str) -> list[str]:
     """Makes a case of the fields of its message, so that a caller need not name both."""
     arguments = ", ".join(f"{field}: {field}" for field in fields(parameters))
@@ -61,10 +71,10 @@ def constructor(name: str, case: str, parameters: str) -> list[str]:
 
 def main(path: Path) -> None:
     events = read(path.read_text())
-    members = accessors(events)
+    members = accessors(events) + writer(events)
     for name, parameters in events.items():
         members += constructor(name, f"{name}EventAttributes", parameters)
-    lines = [HEADER.format(origin="proto/temporal/history.proto").rstrip(), "import RaftoralTemporalMessages", ""]
+    lines = [HEADER.format(origin="proto/temporal/history.proto").rstrip(), "import RaftoralProtobuf", "import RaftoralTemporalMessages", ""]
     lines += ["extension Temporal.HistoryEvent.Attributes {", *(f"    {line}" for line in members), "}", ""]
     sys.stdout.write("\n".join(lines))
 

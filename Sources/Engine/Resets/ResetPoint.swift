@@ -17,7 +17,7 @@ struct ResetPoint {
             eventID > max(history.count, task.scheduledEventID), eventID <= run.visibleEventCount + 1
         {
             (scheduledEventID, startedEventID) = (task.scheduledEventID, nil)
-            unstoredEvent = task.isTransient ? run.workflowTask.unstoredEvents(of: task).first?.attributes : nil
+            unstoredEvent = task.isTransient ? run.workflowTask.scheduled(task) : nil
             return
         }
         guard eventID > 1, eventID <= history.count else { return nil }

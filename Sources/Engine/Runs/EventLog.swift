@@ -93,10 +93,17 @@ public struct EventLog: Equatable, Sendable {
 
     // MARK: - Appending
 
-    mutating func append(_ event: Temporal.HistoryEvent) {
+    /// - Parameter index: of the log entry that brings the event.
+    mutating func append(
+        _ event: EventAttributes, at milliseconds: Int64, index: LogIndex, userMetadata: [UInt8] = [],
+        links: [[UInt8]] = [], by principal: [UInt8]
+    ) {
+        let id = nextEventID
         // Saves the first steps of growth, which all histories take.
         if tail.ends.isEmpty, tail.firstID == 1 { reserve(byteCount: 480, eventCount: 12) }
-        Self.append(event, to: &tail.bytes)
+        event.append(
+            to: &tail.bytes, id: id, at: milliseconds, index: index, userMetadata: userMetadata, links: links,
+            by: principal)
         tail.ends.append(tail.bytes.count)
     }
 
@@ -137,7 +144,9 @@ public struct EventLog: Equatable, Sendable {
     /// The events of these ids, as far as there are any. Precondition: they are in memory.
     public func slice(from first: Int64, through last: Int64) -> ArraySlice<UInt8> {
         let upper = min(last, count)
-        return first >= 1 && first <= upper ? piece(with: first).slice(from: first, through: upper) : []
+        guard first >= 1, first <= upper else { return [] }
+        if first >= tail.firstID { return tail.slice(from: first, through: upper) }
+        return piece(with: first).slice(from: first, through: upper)
     }
 
     func prefix(through last: Int64) -> EventLog { EventLog(Array(slice(from: 1, through: last))) ?? EventLog() }
@@ -151,6 +160,19 @@ public struct EventLog: Equatable, Sendable {
         guard first >= 1, first <= count else { return count }
         return min(
             piece(with: first).pageEnd(from: first, byteCountMax: byteCountMax), first + Int64(max(1, countMax)) - 1)
+    }
+
+    /// The page that `pageEnd` gives, in an array with room for `spareByteCount` more bytes.
+    @inline(never)
+    func page(from first: Int64, countMax: Int, byteCountMax: Int, spareByteCount: Int) -> (bytes: [UInt8], last: Int64)
+    {
+        let last = pageEnd(from: first, countMax: countMax, byteCountMax: byteCountMax)
+        var bytes: [UInt8] = []
+        slice(from: first, through: last).withUnsafeBufferPointer { events in
+            bytes.reserveCapacity(events.count + spareByteCount)
+            bytes.append(contentsOf: events)
+        }
+        return (bytes, last)
     }
 
     /// The attributes of an event.

@@ -191,14 +191,17 @@ public final class Execution {
         _ attributes: EventAttributes, at milliseconds: Int64, index: LogIndex, userMetadata: [UInt8] = [],
         links: [[UInt8]] = [], by principal: [UInt8] = []
     ) -> Int64 {
-        var event = Temporal.HistoryEvent(
-            eventID: history.nextEventID, eventTime: .init(milliseconds: milliseconds), eventType: attributes.eventType,
-            userMetadata: userMetadata, links: links, principal: principal, attributes: attributes)
-        event.workerMayIgnore = event.eventType.mayBeIgnored
-        event.taskID = Int64(index.rawValue)
-        history.append(event)
-        if isSwiftWorkflow { swift.follow(event) }
-        return event.eventID
+        history.append(
+            attributes, at: milliseconds, index: index, userMetadata: userMetadata, links: links, by: principal)
+        let id = history.count
+        if isSwiftWorkflow {
+            swift.follow(
+                Temporal.HistoryEvent(
+                    eventID: id, eventTime: .init(milliseconds: milliseconds), eventType: attributes.eventType,
+                    taskID: Int64(index.rawValue), userMetadata: userMetadata, links: links, principal: principal,
+                    attributes: attributes))
+        }
+        return id
     }
 
     // MARK: - The end

@@ -15,13 +15,11 @@ extension Execution {
     ) -> (events: [UInt8], next: Int64?) {
         let first = max(1, first)
         let byteCountMax = min(Self.pageByteCountMax, Validation.answerByteCountMax - otherByteCount)
-        let last = history.pageEnd(from: first, countMax: countMax, byteCountMax: byteCountMax)
-        var bytes = Array(history.slice(from: first, through: last))
-        guard last >= history.count else { return (bytes, last + 1) }
-        for event in storedOnly ? [] : workflowTask.unstoredTaskEvents where event.eventID >= first {
-            EventLog.append(event, to: &bytes)
-        }
-        return (bytes, nil)
+        // The spare room usually holds the events of the pending task.
+        var page = history.page(from: first, countMax: countMax, byteCountMax: byteCountMax, spareByteCount: 256)
+        guard page.last >= history.count else { return (page.bytes, page.last + 1) }
+        if !storedOnly { workflowTask.appendUnstoredEvents(from: first, to: &page.bytes) }
+        return (page.bytes, nil)
     }
 
     /// The event for a client that awaits the result. One that follows only ContinuedAsNew gets that event, as Temporal's server

@@ -46,11 +46,8 @@ extension HistoryEvent {
                 } else {
                     event.field(EventField.markerRecordedEventAttributes, writeMarker)
                 }
-                event.number(EventField.taskID, index.rawValue)
                 let type: Temporal.EventType = kind == .timer ? .timerStarted : .markerRecorded
-                event.number(EventField.eventType, UInt64(type.rawValue))
-                event.field(EventField.eventTime) { Temporal.Timestamp(milliseconds: timeMilliseconds).write(to: &$0) }
-                event.number(EventField.eventID, UInt64(eventID))
+                event.eventHeader(id: eventID, at: timeMilliseconds, type, index: index)
             }
         }
     }

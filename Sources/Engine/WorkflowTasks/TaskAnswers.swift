@@ -3,8 +3,6 @@ import RaftoralTemporalMessages
 
 // The node that answers a worker makes the task from its own state.
 extension WorkflowTaskPart {
-    var unstoredTaskEvents: [Temporal.HistoryEvent] { run.state.workflowTask.map(unstoredEvents) ?? [] }
-
     /// The answer for the worker that has taken the task, or nil if the task has ended already.
     /// - Parameter waiting: queries by their ids. Those that do not fit are left for the next task.
     /// - Parameter otherByteCount: of the rest of the answer in which the task travels.

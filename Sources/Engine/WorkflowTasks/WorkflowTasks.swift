@@ -92,7 +92,7 @@ package struct WorkflowTaskPart: RunPart {
             originalScheduledMilliseconds: milliseconds, taskQueue: .normal(run.request.taskQueue.name))
     }
 
-    private func scheduled(_ task: PendingWorkflowTask) -> EventAttributes {
+    func scheduled(_ task: PendingWorkflowTask) -> EventAttributes {
         .workflowTaskScheduled(
             taskQueue: task.taskQueue, startToCloseTimeout: .init(milliseconds: timeout), attempt: task.attempt)
     }
@@ -111,28 +111,24 @@ package struct WorkflowTaskPart: RunPart {
         scheduled: Int64, started: Int64
     ) {
         var scheduledID = task.scheduledEventID
-        for var event in unstoredEvents(of: task) {
-            event.taskID = Int64(run.taskID(change).rawValue)
-            if !worker.isEmpty { event.principal = worker }
-            run.history.append(event)
-            if case .workflowTaskScheduledEventAttributes = event.attributes { scheduledID = event.eventID }
+        let index = run.taskID(change)
+        if task.isTransient {
+            run.history.append(scheduled(task), at: task.scheduledMilliseconds, index: index, by: worker)
+            scheduledID = run.history.count
         }
+        if task.isStarted { run.history.append(started(task), at: task.startedMilliseconds, index: index, by: worker) }
         return (scheduledID, run.history.count)
     }
 
-    /// The events of a pending task that have ids, but are not in the history yet. Readers see them all the same.
-    func unstoredEvents(of task: PendingWorkflowTask) -> [Temporal.HistoryEvent] {
-        var events: [Temporal.HistoryEvent] = []
-        func add(_ attributes: EventAttributes, _ milliseconds: Int64) {
-            events.append(
-                Temporal.HistoryEvent(
-                    eventID: run.history.nextEventID + Int64(events.count),
-                    eventTime: .init(milliseconds: milliseconds), eventType: attributes.eventType,
-                    attributes: attributes))
+    /// The events of a pending task have ids before they are in the history. Readers see them all the same.
+    func appendUnstoredEvents(from first: Int64, to page: inout [UInt8]) {
+        guard let task = pending else { return }
+        var id = run.history.nextEventID
+        if task.isTransient {
+            if id >= first { scheduled(task).append(to: &page, id: id, at: task.scheduledMilliseconds) }
+            id += 1
         }
-        if task.isTransient { add(scheduled(task), task.scheduledMilliseconds) }
-        if task.isStarted { add(started(task), task.startedMilliseconds) }
-        return events
+        if task.isStarted, id >= first { started(task).append(to: &page, id: id, at: task.startedMilliseconds) }
     }
 
     // MARK: - Handing out

@@ -264,6 +264,10 @@ public enum EventField {
     @inlinable public static var eventTime: UInt64 { 2 }
     @inlinable public static var eventType: UInt64 { 3 }
     @inlinable public static var taskID: UInt64 { 5 }
+    @inlinable public static var workerMayIgnore: UInt64 { 300 }
+    @inlinable public static var userMetadata: UInt64 { 301 }
+    @inlinable public static var links: UInt64 { 302 }
+    @inlinable public static var principal: UInt64 { 303 }
     @inlinable public static var activityTaskScheduledEventAttributes: UInt64 { 15 }
     @inlinable public static var timerStartedEventAttributes: UInt64 { 20 }
     @inlinable public static var markerRecordedEventAttributes: UInt64 { 25 }

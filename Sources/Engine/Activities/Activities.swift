@@ -346,7 +346,8 @@ package struct ActivityPart: RunPart {
 
 extension ActivityPart {
     /// Repeats the start or the end of an activity that was open at the point of a repair, so that it does not run again.
-    func reapply(outcome event: Temporal.HistoryEvent, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change) {
+    func reapply(outcome event: Temporal.HistoryEvent, _ startedIDs: inout StartedEventIDs, _ change: borrowing Change)
+    {
         guard let attributes = event.attributes, let index = attributes.reportedStep.flatMap(open.index(ofEvent:))
         else { return }
         if attributes.endedActivity != nil { _ = run.activityMemory.open.remove(at: index) }

@@ -101,7 +101,7 @@ struct Resets {
         let (request, base) = (reset.request, chain[0])
         let retried = repair(in: reset).map { Set($0.retriedEventIDs) }
         let kept = Set(repair(in: reset)?.keptEventIDs ?? [])
-        var startedIDs: [Int64: Int64] = [:]
+        var startedIDs = StartedEventIDs()
         for later in chain {
             for id in (later === base ? finishID : 1)..<later.history.nextEventID {
                 guard let event = later.history.event(id), let attributes = event.attributes else { continue }
@@ -301,7 +301,7 @@ package struct ResetPart: RunPart {
             answer.answeredMessage.flatMap(run.outbox.remove) != nil
                 || answer.endedChild.flatMap(run.children.childIndex) != nil
         else { return }
-        var activities: [Int64: Int64] = [:]
+        var activities = StartedEventIDs()
         run.appendLinked(answer, &activities, change)
     }
 

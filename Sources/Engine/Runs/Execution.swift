@@ -114,7 +114,7 @@ public final class Execution {
             return
         }
         let isTransient = workflowTask.dropIfTransient()
-        var startedIDs: [Int64: Int64] = [:]
+        var startedIDs = StartedEventIDs()
         for attributes in events { appendLinked(attributes, &startedIDs, change, time: time.take(), links: links) }
         if isSwiftWorkflow, events.contains(where: \.isMessage) { swift.cancelWaitTimers(change) }
         if needsWorker || isTransient { workflowTask.schedule(&change) }
@@ -143,14 +143,14 @@ public final class Execution {
         guard !events.isEmpty else { return false }
         state.bufferedEvents = []
         bufferedByteCount = 0
-        var startedIDs: [Int64: Int64] = [:]
+        var startedIDs = StartedEventIDs()
         for event in events where event.attributes?.isEnd == false { append(buffered: event, &startedIDs, change) }
         for event in events where event.attributes?.isEnd == true { append(buffered: event, &startedIDs, change) }
         return true
     }
 
     private func append(
-        buffered event: Temporal.HistoryEvent, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change
+        buffered event: Temporal.HistoryEvent, _ startedIDs: inout StartedEventIDs, _ change: borrowing Change
     ) {
         guard let attributes = event.attributes else { return }
         appendLinked(attributes, &startedIDs, change, time: event.eventTime, links: event.links, by: event.principal)
@@ -159,7 +159,7 @@ public final class Execution {
     /// The end of an activity or a child names the event of its start, whose id is known only now.
     /// - Parameter principal: of a buffered event, which an earlier entry has caused.
     func appendLinked(
-        _ attributes: EventAttributes, _ startedIDs: inout [Int64: Int64], _ change: borrowing Change,
+        _ attributes: EventAttributes, _ startedIDs: inout StartedEventIDs, _ change: borrowing Change,
         time: Temporal.Timestamp? = nil, links: [[UInt8]] = [], by principal: [UInt8]? = nil
     ) {
         var attributes = noted(attributes, change)
@@ -175,7 +175,7 @@ public final class Execution {
         switch attributes {
         case .workflowExecutionOptionsUpdatedEventAttributes(let options):
             state.didAttach(options.attachedRequestID, eventID: eventID)
-        case .activityTaskStartedEventAttributes(let started): startedIDs[started.scheduledEventID] = eventID
+        case .activityTaskStartedEventAttributes(let started): startedIDs.insert(eventID, for: started.scheduledEventID)
         case .childWorkflowExecutionStartedEventAttributes(let started): children.didRecord(started, eventID: eventID)
         default: break
         }

@@ -52,7 +52,9 @@ extension WorkerCommands {
         var addedByteCount = 0
         var hasOperations = false
         for (position, command) in commands.enumerated() {
-            if command.isClosing, position < commands.count - 1 {
+            // Only later commands ask for the ids, and most tasks have one command.
+            let isLast = position == commands.count - 1
+            if command.isClosing, !isLast {
                 return CommandProblem(.unhandledCommand, "a command that ends the workflow has to be the last one")
             }
             // Swift workflows have limits of their own.
@@ -64,7 +66,7 @@ extension WorkerCommands {
             switch command.attributes {
             case .scheduleActivityTaskCommandAttributes(let activity):
                 if let problem = run.activities.problem(in: activity, among: activities) { return problem }
-                activities.set(activity.activityID, isOpen: true)
+                if !isLast { activities.set(activity.activityID, isOpen: true) }
                 addedByteCount += activity.optionByteCount
             case .startTimerCommandAttributes(let timer):
                 guard !timer.timerID.isEmpty, timer.startToFireTimeout != nil else {
@@ -82,7 +84,7 @@ extension WorkerCommands {
                 guard !timers.contains(timer.timerID), !isUnseen else {
                     return CommandProblem(.startTimerDuplicateID, "the workflow has a timer '\(timer.timerID)' already")
                 }
-                timers.set(timer.timerID, isOpen: true)
+                if !isLast { timers.set(timer.timerID, isOpen: true) }
             case .cancelTimerCommandAttributes(let cancel):
                 guard timers.contains(cancel.timerID) || run.timers.hasFired(cancel.timerID, rules) else {
                     return CommandProblem(.badCancelTimerAttributes, "the workflow has no timer '\(cancel.timerID)'")

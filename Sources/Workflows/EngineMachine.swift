@@ -237,6 +237,7 @@ package final class EngineMachine: StateMachine {
 
     /// What entries lack, the most urgent first.
     func takeNeeds() -> Needs {
+        guard awaitsFetch || anticipated.count > 0 else { return Needs() }
         var needs = blockedNeeds()
         if awaitsFetch, needs.count == 0 { awaitsFetch = false }
         for place in waiting.indices.dropFirst() where awaitsFetch && !waiting[place].isReady {

@@ -195,7 +195,7 @@ package final class Workflows: GroupService {
 
     /// The owner of a Swift run logs its failure.
     private func logFailure(of index: LogIndex) {
-        guard let run = engine.cache[index] else { return }
+        guard let run = engine.cache[index], run.state.status != .completed else { return }
         let limit = run.state.status == .terminated ? run.history.limitTermination : nil
         guard limit != nil || (run.state.status == .failed || run.state.status == .timedOut) && !run.isSwiftWorkflow,
             run.kind == .workflow,

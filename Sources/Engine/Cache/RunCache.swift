@@ -110,6 +110,10 @@ package final class RunCache {
         if !absent.isEmpty { absent.remove(name) }
     }
 
+    private func unname(_ run: Execution, _ name: RunName) {
+        if let place = byName.index(forKey: name), byName.values[place] === run { byName.remove(at: place) }
+    }
+
     /// Takes the store's answer, unless an entry has given the name a run meanwhile.
     func learn(_ name: RunName, is index: LogIndex?) {
         guard self[name] == nil else { return }
@@ -193,11 +197,9 @@ package final class RunCache {
 
     private func remove(_ run: Execution) {
         byIndex[run.id.index] = nil
-        for name in [.runID(UTF8Key(run.state.runID)), run.newestName, run.requestName] {
-            if let name, let place = byName.index(forKey: name), byName.values[place] === run {
-                byName.remove(at: place)
-            }
-        }
+        unname(run, .runID(UTF8Key(run.state.runID)))
+        unname(run, run.newestName)
+        if let request = run.requestName { unname(run, request) }
         byteCount -= run.cached.byteCount
         evictedCount += 1
         isComplete = false
@@ -205,7 +207,9 @@ package final class RunCache {
 }
 
 extension Execution {
-    fileprivate var newestName: RunName { .newest(state.section, UTF8Key(state.request.workflowID)) }
+    fileprivate var newestName: RunName {
+        .newest(kind.section(of: state.namespace), UTF8Key(state.request.workflowID))
+    }
     fileprivate var requestName: RunName? { state.ownRequestID.map { .request(state.namespace, UTF8Key($0)) } }
 }
 

@@ -155,7 +155,9 @@ package struct VersionPart: RunPart {
     // MARK: - Workflow tasks
 
     /// The version of the worker that has the workflow task, or had the last one.
-    var ofLastTask: WorkerVersion { WorkerVersion(run.state.versioning?.taskVersion ?? "") }
+    var ofLastTask: WorkerVersion {
+        run.state.versioningBox == nil ? .unversioned : WorkerVersion(current?.taskVersion ?? "")
+    }
 
     /// A pinned run learns whether new runs would go to another version, so that it can continue as new there.
     func didHandOut(to worker: WorkerVersion) {

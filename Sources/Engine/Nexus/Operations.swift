@@ -18,7 +18,8 @@ package struct OperationPart: RunPart {
     var deadline: Int64? { open.isEmpty ? nil : firstOperationDeadline?.milliseconds }
     var neededEventIDs: [Int64] { run.isRunning ? open.compactMap { $0.isStarted ? nil : $0.scheduledEventID } : [] }
     var byteCount: Int {
-        open.reduce(run.kind == .operation ? run.standaloneOperation.byteCount : 0) { $0 + $1.byteCount }
+        let own = run.kind == .operation ? run.standaloneOperation.byteCount : 0
+        return open.isEmpty ? own : open.reduce(own) { $0 + $1.byteCount }
     }
 
     func didLoad() { run.operationMemory.hadOperations = !open.isEmpty }

@@ -8,15 +8,9 @@ public struct AppliedProposals: Equatable {
 
     /// Nil: the proposal is new, and known from now on.
     mutating func admit(_ id: ProposalID, windowCountMax: Int) -> CommandResult? {
-        let (place, wordCountMax) = (windows.index(forKey: id.node), max(1, windowCountMax / 64))
-        guard let place, windows.values[place].incarnation >= id.incarnation else {
-            var window = ProposalWindow(incarnation: id.incarnation)
-            defer { windows[id.node] = window }
-            return window.admit(id.sequence, wordCountMax: wordCountMax) == .tooOld ? .refused(.superseded) : nil
-        }
-        // An earlier incarnation has no caller left that waits for the answer.
-        guard windows.values[place].incarnation == id.incarnation else { return .refused(.superseded) }
-        switch windows.values[place].admit(id.sequence, wordCountMax: wordCountMax) {
+        let wordCountMax = max(1, windowCountMax / 64)
+        switch windows[id.node, default: ProposalWindow(incarnation: id.incarnation)].admit(proposal: id, wordCountMax)
+        {
         case .new: return nil
         case .seen: return .duplicate
         case .tooOld: return .refused(.superseded)
@@ -62,6 +56,12 @@ struct ProposalWindow: Equatable {
     private var words: Deque<UInt64> = []
 
     init(incarnation: Incarnation) { self.incarnation = incarnation }
+
+    fileprivate mutating func admit(proposal id: ProposalID, _ wordCountMax: Int) -> Admission {
+        if id.incarnation > incarnation { self = ProposalWindow(incarnation: id.incarnation) }
+        // An earlier incarnation has no caller left that waits for the answer.
+        return id.incarnation == incarnation ? admit(id.sequence, wordCountMax: wordCountMax) : .tooOld
+    }
 
     /// Marks `sequence` as seen and tells what it was before. `wordCountMax` is at least 1.
     mutating func admit(_ sequence: UInt64, wordCountMax: Int) -> Admission {

@@ -29,7 +29,10 @@ package struct TaskPriority: Hashable, Sendable {
 
 extension Execution {
     /// - Parameter own: of an activity. It inherits what it leaves open.
-    package func priority(_ own: [UInt8]? = nil) -> TaskPriority { TaskPriority(state.request.priority + (own ?? [])) }
+    package func priority(_ own: [UInt8]? = nil) -> TaskPriority {
+        guard let own, !own.isEmpty else { return TaskPriority(state.request.priority) }
+        return TaskPriority(state.request.priority + own)
+    }
 }
 
 extension Validation {

@@ -59,6 +59,8 @@ public struct PendingList<Element: Pending>: Sequence {
 
     // MARK: - Finding
 
+    // A call would copy the whole list out of its run.
+    @inline(__always)
     func index(ofEvent eventID: Int64) -> Int? {
         if lookup != nil { return lookup?.byEventID[eventID] }
         return slots.indices.first { slots[$0]?.eventID == eventID }
@@ -82,6 +84,7 @@ public struct PendingList<Element: Pending>: Sequence {
         return first
     }
 
+    @inline(__always)
     public subscript(index: Int) -> Element {
         guard let element = slots[index] else { invariantBroken("index \(index) was found in this list") }
         return element

@@ -152,16 +152,15 @@ package struct RunStarts {
             start.request.requestEagerExecution && delay == 0
             && (!engine.rules.ordersAndLimitsTasks || TaskPriority(start.request.priority).mayBeEager)
             && engine.scope.settings(.admission, start.request.workflowType.name) == nil
-        var state = ExecutionState(
+        let versioning = try engine.versioning(for: start)
+        let state = ExecutionState(
             runID: start.runID, request: start.request.kept, status: .running, startedMilliseconds: change.now,
             nextAttempt: 1, firstTaskMilliseconds: change.now + delay, firstRunID: start.runID,
             chainExpiresMilliseconds: timeout == 0 ? 0 : change.now + delay + timeout, attempt: 1,
-            parent: start.parent, root: start.parent?.root, executionMilliseconds: change.now + delay,
-            function: start.function)
-        state.hasCorrectedChain = engine.rules.correctsNewChains
-        state.lastCompletionResult = start.outcome?.result ?? []
-        let versioning = try engine.versioning(for: start)
-        let run = engine.insert(state, change)
+            parent: start.parent, root: start.parent?.root, lastCompletionResult: start.outcome?.result ?? [],
+            executionMilliseconds: change.now + delay, function: start.function,
+            hasCorrectedChain: engine.rules.correctsNewChains)
+        let run = engine.insert(consume state, change)
         run.version.begin(with: versioning)
         let isEager = mayBeEager && run.version.ofNextTask == .init(options: start.request.eagerWorkerDeploymentOptions)
         return try engine.update(run, &change) { run, change throws(ExecutionRejection) in

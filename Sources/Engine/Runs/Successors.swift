@@ -209,19 +209,21 @@ public enum UUIDText {
         let high = UInt64(bitPattern: milliseconds) << 16 | 7 << 12 | random.next() >> 52
         let low = random.next() & ~(3 << 62) | 1 << 63
         return String(unsafeUninitializedCapacity: 36) { text in
-            var place = 0
-            for digit in 0..<32 {
-                if digit % 4 == 0, (8...20).contains(digit) {
-                    text[place] = UInt8(ascii: "-")
-                    place += 1
+            func put(_ bits: UInt64, in places: Range<Int>) {
+                var rest = bits
+                for place in places.reversed() {
+                    let digit = UInt8(truncatingIfNeeded: rest) & 15
+                    text[place] = digit &+ (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") &- 10)
+                    rest >>= 4
                 }
-                let half = digit < 16 ? high : low
-                text[place] = digits[Int(half >> UInt64(60 - 4 * (digit % 16)) & 15)]
-                place += 1
             }
-            return place
+            text.initialize(repeating: UInt8(ascii: "-"))
+            put(high >> 32, in: 0..<8)
+            put(high >> 16, in: 9..<13)
+            put(high, in: 14..<18)
+            put(low >> 48, in: 19..<23)
+            put(low, in: 24..<36)
+            return 36
         }
     }
-
-    private static let digits = Array("0123456789abcdef".utf8)
 }

@@ -86,6 +86,7 @@ package struct UpdatePart: RunPart {
 
     /// The updates that travel with a started task. An entry hands out a task after all else that it does.
     func delivered(with task: PendingWorkflowTask) -> [WorkflowUpdate] {
+        if all.isEmpty { return [] }
         let waiting = all.filter { $0.phase == .admitted && $0.admittedIndex <= task.startedIndex }
         guard let suspect = waiting.first(where: \.isSuspect) else { return waiting }
         // The updates of a reset are in the history, so the worker sees them in any case.
@@ -136,6 +137,7 @@ package struct UpdatePart: RunPart {
     }
 
     func messages(for task: PendingWorkflowTask) -> [Temporal.Message] {
+        if all.isEmpty { return [] }
         let unknown = delivered(with: task).filter { update in
             update.admittedEventID == 0 && !task.deliveredUpdateIDs.contains { $0.isExactly(update.updateID) }
         }

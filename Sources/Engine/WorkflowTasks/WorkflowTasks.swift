@@ -101,7 +101,8 @@ package struct WorkflowTaskPart: RunPart {
         .workflowTaskStarted(
             scheduledEventID: task.scheduledEventID, identity: task.identity, requestID: task.requestID,
             suggestContinueAsNew: task.suggestsContinueAsNew, historySizeBytes: task.historyByteCount,
-            targetWorkerDeploymentVersionChanged: run.version.current?.isTargetChanged ?? false,
+            targetWorkerDeploymentVersionChanged: run.version.mayBeVersioned
+                && run.version.current?.isTargetChanged == true,
             suggestContinueAsNewReasons: task.reasonsToContinue)
     }
 
@@ -145,8 +146,8 @@ package struct WorkflowTaskPart: RunPart {
     func handOut(
         _ start: ExecutionCommand.StartWorkflowTask, _ change: inout Change
     ) throws(ExecutionRejection) -> ExecutionResult {
-        guard let task = run.state.workflowTask, !task.isStarted, task.scheduledEventID == start.scheduledEventID,
-            task.attempt == start.attempt, WorkerVersion(start.version) == run.version.ofNextTask
+        guard phase == .queued, pending?.scheduledEventID == start.scheduledEventID, pending?.attempt == start.attempt,
+            WorkerVersion(start.version) == run.version.ofNextTask
         else { throw .notFound("the workflow task is gone") }
         // A worker without the run in its cache gets the whole history, and the sticky queue is dropped.
         if !start.isFromStickyQueue { run.state.sticky = nil }
@@ -154,7 +155,10 @@ package struct WorkflowTaskPart: RunPart {
     }
 
     private func handOut(identity: String, requestID: String, _ change: borrowing Change) -> TaskToken {
-        guard var task = pending, !task.isStarted else { invariantBroken("only a task that waits goes to a worker") }
+        // A task that stayed in the state would be copied at its first change.
+        guard var task = run.state.workflowTask.take(), !task.isStarted else {
+            invariantBroken("only a task that waits goes to a worker")
+        }
         task.startedIndex = change.index
         task.startedMilliseconds = change.now
         task.tokenCheck = run.makeTokenCheck(change)

@@ -25,6 +25,13 @@ extension TemporalService {
         _ execution: Temporal.WorkflowExecution?, _ token: [UInt8], skipsExported: Bool = false,
         _ call: any ServiceCall, _ body: @escaping (_ run: Execution, _ first: Int64) -> Void
     ) {
+        // Most callers wait for the result of a run that has just begun.
+        if token.isEmpty, let execution,
+            let run = engine.run(workflowID: execution.workflowID, runID: execution.runID, in: namespaceNumber),
+            run.isRunning
+        {
+            return body(run, 1)
+        }
         let isAnywhere = !skipsExported && workflows.exportsRuns(namespace)
         if token.isEmpty, isAnywhere {
             return workflows.findAnywhere(execution, in: namespace, for: call) { body($0, 1) }

@@ -94,7 +94,9 @@ extension DurableLog {
         if let active {
             // It takes the room of the segment that has gone, so that the directory keeps its size.
             let replacesRemoved = segments.count == 1 && segments[0].number > 1
-            guard active.isSealed || active.position >= limits.segmentByteCount / 4 || replacesRemoved else { return }
+            let isDue = active.isSealed || active.position >= limits.segmentByteCount / 4 || replacesRemoved
+            // Only new zeros end a shortage, and the active segment may have all of its zeros already.
+            guard isDue || isShortOfSpace && active.filledByteCount >= limits.segmentByteCount else { return }
         } else {
             end = min(end, limits.fillByteCount)
         }

@@ -16,6 +16,23 @@ final class CopyOnWriteTests: XCTestCase {
         XCTAssertGreaterThan(refusalCount, 300)
     }
 
+    func test_aShortageEndsAlthoughTheActiveSegmentNeedsNoMoreZeros() throws {
+        let disk = FaultDisk()
+        var fixture = LogFixture(disk: disk, segmentByteCount: 64 << 10)
+        (fixture.limits.fillByteCount, fixture.limits.reserveByteCount) = (64 << 10, 64 << 10)
+        let (log, _) = try fixture.open()
+        fixture.mustAppend([.entries(1, entries(1...1))], to: log)
+        fixture.work.runUntilIdle()
+        disk.exhaust(true)
+        _ = fixture.append([.entries(1, entries(2...2))], to: log)
+        XCTAssertTrue(log.isShortOfSpace)
+        disk.exhaust(false)
+        fixture.mustAppend([.entries(1, entries(2...2))], to: log)
+        log.lookForSpace()
+        fixture.work.runUntilIdle()
+        XCTAssertFalse(log.isShortOfSpace)
+    }
+
     /// How many batches were refused; nil after a failure.
     private func run(seed: UInt64) -> Int? {
         let disk = FaultDisk(seed: seed)

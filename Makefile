@@ -85,6 +85,11 @@ bench-peers: build ## each product with its own SDKs: Restate, DBOS, Temporal on
 	@$(INSTALL_PEERS)
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/compare.py $(ROWS)
 
+.PHONY: bench-workers
+bench-workers: build ## Go and Python workers, and the effects of their settings (12 minutes); ROWS="go python", FORMER=PROGRAM
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/workers.py $(if $(FORMER),--former $(FORMER)) $(ROWS)
+
 bench-soak: build ## MINUTES=30 of full load on one node: do rate, p99 and memory stay the same?
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/soak.py --minutes $(or $(MINUTES),30) --scale $(or $(SCALE),1)

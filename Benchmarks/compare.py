@@ -101,7 +101,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     add_rows(parser, ROWS)
     parser.add_argument(
-        "--mode", action="append", choices=["default", "plain", "tuned", "local"],
+        "--mode", action="append", choices=["default", "plain", "eager", "tuned", "local"],
         help="the settings of Temporal's SDKs, as sdk_workers.py describes them; may be repeated (default: default and tuned)",
     )  # fmt: skip
     arguments = parser.parse_args()

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import itertools
+import os
 import time
 from collections.abc import Awaitable, Callable
 
@@ -31,7 +32,7 @@ async def measure(arguments: argparse.Namespace, fibonacci: Callable[[str], Awai
 
     async def work(end: float) -> None:
         while (began := time.monotonic()) < end:
-            result = await fibonacci(f"fibonacci-{next(numbers)}")
+            result = await fibonacci(f"fibonacci-{os.getpid()}-{next(numbers)}")
             assert result == expected, f"the result is {result}, not {expected}"
             milliseconds.append(1000 * (time.monotonic() - began))
 

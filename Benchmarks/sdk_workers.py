@@ -5,7 +5,8 @@ Each takes MODE ADDRESS STEPS AT_ONCE SECONDS, and checks every result. It print
 
     default         Temporal's SDK with its default settings
     plain           the same without gzip
-    tuned           also eager start; 32 polls in Go and TypeScript, no sandbox in Python
+    eager           also eager start
+    tuned           also 32 polls in Go and TypeScript, no sandbox in Python
     local           tuned, with local activities
     bare            Temporal's calls without its SDK (Python)
     restate, dbos   the SDKs of these products

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -14,7 +15,8 @@ from temporalio.client import Client
 from temporalio.service import GrpcCompression
 from temporalio.worker import UnsandboxedWorkflowRunner, Worker
 
-QUEUE = "steps"
+# Each process has its own queue, so one that ends first leaves no task of another behind.
+QUEUE = f"steps-{os.getpid()}"
 
 
 @activity.defn
@@ -25,6 +27,7 @@ async def add(first: int, second: int) -> int:
 async def main() -> None:
     arguments = parse_arguments()
     is_tuned = arguments.mode in ("tuned", "local")
+    is_eager = is_tuned or arguments.mode == "eager"
     compression = GrpcCompression.GZIP if arguments.mode == "default" else GrpcCompression.NONE
     client = await Client.connect(arguments.address, grpc_compression=compression)
     options: dict[str, Any] = {}
@@ -33,7 +36,7 @@ async def main() -> None:
 
     async def fibonacci(name: str) -> int:
         inputs = [arguments.steps, arguments.mode == "local"]
-        return await client.execute_workflow(Fibonacci.run, args=inputs, id=name, task_queue=QUEUE, request_eager_start=is_tuned)
+        return await client.execute_workflow(Fibonacci.run, args=inputs, id=name, task_queue=QUEUE, request_eager_start=is_eager)
 
     async with Worker(client, task_queue=QUEUE, workflows=[Fibonacci], activities=[add], **options):
         await measure(arguments, fibonacci)

@@ -12,7 +12,7 @@ import statistics
 import sys
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, ExitStack
 from functools import cached_property, partial
 
@@ -56,6 +56,8 @@ def number(value: float) -> str:
 
 def report(rounds: dict[str, list[Figures]], columns: dict[str, str], *peers: str) -> None:
     """Prints medians. The first column also gets its range, and its ratios to the peers and to the former program."""
+    if not rounds:
+        return
     first = next(iter(columns))
     peers = tuple(peer for peer in peers if peer in rounds)
     medians = {name: {key: statistics.median(each[key] for each in found) for key in found[0]} for name, found in rounds.items()}
@@ -246,9 +248,9 @@ def run_rows(rows: list[str], measure: Callable[[str, pathlib.Path], None]) -> b
     return has_failed
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    add_rows(parser, ROWS)
+def main(rows: Mapping[str, Callable[[Workflows], None]], description: str | None) -> int:
+    parser = argparse.ArgumentParser(description=description)
+    add_rows(parser, rows)
     parser.add_argument("--former", type=pathlib.Path, help="an earlier raftoral program, which is measured, too")
     arguments = parser.parse_args()
     if arguments.former and not arguments.former.is_file():
@@ -257,8 +259,8 @@ def main() -> int:
     print_circumstances(f"Workflows, medians of {ROUNDS} rounds of {SECONDS} s")
     if not arguments.former:
         print("No comparison with an earlier release. For one, run `make build` in its checkout, and pass FORMER=PROGRAM.")
-    return run_rows(arguments.rows, lambda row, folder: ROWS[row](Workflows(folder, arguments.former)))
+    return run_rows(arguments.rows, lambda row, folder: rows[row](Workflows(folder, arguments.former)))
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(ROWS, __doc__))

@@ -34,7 +34,7 @@ func load(run func(id string) int, steps, atOnce, seconds int) (times []float64)
 	for range atOnce {
 		callers.Go(func() {
 			for began := time.Now(); began.Before(end); began = time.Now() {
-				if result := run(fmt.Sprint("count-", lastID.Add(1))); result != steps {
+				if result := run(fmt.Sprint("count-", os.Getpid(), "-", lastID.Add(1))); result != steps {
 					panic(fmt.Sprintf("the result is %d, not %d", result, steps))
 				}
 				lock.Lock()

@@ -5,7 +5,9 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"os"
 	"time"
 
 	"go.temporal.io/sdk/client"
@@ -30,12 +32,13 @@ func Count(ctx workflow.Context, steps int) (n int, err error) {
 }
 
 func connect(address string, steps int) func(string) int {
-	connection, tuned := client.ConnectionOptions{}, mode != "default" && mode != "plain"
+	connection, tuned := client.ConnectionOptions{}, mode == "tuned" || mode == "local"
 	if mode != "default" {
 		connection.GrpcCompression = &client.GrpcCompressionNone{}
 	}
 	c := must(client.Dial(client.Options{HostPort: address, ConnectionOptions: connection, Logger: log.NewStructuredLogger(slog.New(quiet))}))
-	queue, options := "steps", worker.Options{}
+	// Each process has its own queue, so one that ends first leaves no task of another behind.
+	queue, options := fmt.Sprint("steps-", os.Getpid()), worker.Options{}
 	if tuned {
 		options = worker.Options{MaxConcurrentWorkflowTaskPollers: 32, MaxConcurrentActivityTaskPollers: 32}
 	}
@@ -44,7 +47,7 @@ func connect(address string, steps int) func(string) int {
 	w.RegisterActivity(Next)
 	must(0, w.Start())
 	return func(id string) (n int) {
-		start := client.StartWorkflowOptions{ID: id, TaskQueue: queue, EnableEagerStart: tuned}
+		start := client.StartWorkflowOptions{ID: id, TaskQueue: queue, EnableEagerStart: tuned || mode == "eager"}
 		must(0, must(c.ExecuteWorkflow(context.Background(), start, Count, steps)).Get(context.Background(), &n))
 		return
 	}

@@ -12,6 +12,7 @@ async function connectToTemporal() {
   const { Client, Connection } = require("@temporalio/client");
   Runtime.install({ logger: new DefaultLogger("ERROR") });
   const isTuned = ["tuned", "local"].includes(mode);
+  const isEager = isTuned || mode === "eager";
   const taskQueue = "steps";
   const connection = await NativeConnection.connect({ address, grpcCompression: { codec: mode === "default" ? "gzip" : "none" } });
   const tuning = { maxConcurrentWorkflowTaskExecutions: 200, maxConcurrentWorkflowTaskPolls: 32, maxConcurrentActivityTaskPolls: 32 };
@@ -19,9 +20,9 @@ async function connectToTemporal() {
   const workflowsPath = `${__dirname}/workflows.js`;
   const worker = await Worker.create({ connection, taskQueue, workflowsPath, activities, ...(isTuned && tuning) });
   worker.run();
-  const client = new Client({ connection: isTuned ? connection : await Connection.connect({ address }) });
+  const client = new Client({ connection: isEager ? connection : await Connection.connect({ address }) });
   const args = [steps, mode === "local"];
-  return (workflowId) => client.workflow.execute("count", { workflowId, taskQueue, args, requestEagerStart: isTuned });
+  return (workflowId) => client.workflow.execute("count", { workflowId, taskQueue, args, requestEagerStart: isEager });
 }
 
 /** @type {(url: string, body: unknown) => Promise<unknown>} */

@@ -17,6 +17,8 @@ int raftoral_accept(int listener, struct sockaddr *address, socklen_t *byte_coun
 
 const int raftoral_open_direct = O_DIRECT;
 
+int raftoral_allocate(int descriptor, off_t offset, off_t byte_count) { return fallocate(descriptor, 0, offset, byte_count); }
+
 static int release_pages(struct dl_phdr_info *object, size_t size, void *unused) {
     (void)size;
     (void)unused;

@@ -249,11 +249,15 @@ public protocol DiskFile: AnyObject, Sendable {
     /// From now on, writes of whole units (`DiskUnit`) go to the disk past the system's memory where that is possible.
     /// Everything else is as before. Called once, before anything is written.
     func preferDirectWrites()
+    /// Extends the file with zeros and reserves disk space for them, without writing them (`fallocate`). Returns false if that is
+    /// not possible; the file may then have grown in part. Precondition: the range begins at the end of the file.
+    func allocate(_ range: Range<UInt64>) throws(DiskError) -> Bool
     func close()
 }
 
 extension DiskFile {
     public func preferDirectWrites() {}
+    public func allocate(_ range: Range<UInt64>) throws(DiskError) -> Bool { false }
 }
 
 /// What a disk can be written in past the system's memory: offset, length and address of a write are multiples of it.

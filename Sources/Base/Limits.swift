@@ -67,7 +67,7 @@ public struct LogLimits: Sendable {
     /// Disk space of segments that stay for members that catch up, though no group needs them any more. It is never more
     /// than what is free besides. A node that was killed reads them all when it starts.
     public var retainedByteCountMax: UInt64 = 256 << 30
-    /// Segments are filled with zeros ahead of time in pieces of this size.
+    /// Segments are allocated ahead of time in pieces of this size. A quarter of it is written as zeros ahead of small batches.
     public var fillByteCount: UInt64 = 1 << 20
     /// Space that is kept for accepted entries and for votes once the disk is full. Commands are refused before it is used up.
     public var reserveByteCount: UInt64 = 1 << 20

@@ -94,6 +94,12 @@ final class OpenFile: DiskFile {
         if retrying({ ftruncate(descriptor, length) }) != 0 { throw failure("truncate") }
     }
 
+    func allocate(_ range: Range<UInt64>) throws(DiskError) -> Bool {
+        let descriptor = try opened("extend")
+        let start = try checkedOffset(range.lowerBound, range.count, "extend")
+        return retrying { raftoral_allocate(descriptor, start, off_t(range.count)) } == 0
+    }
+
     /// Where it cannot be, all writes go through the system's memory.
     func preferDirectWrites() {
         guard let descriptor = try? opened("open") else { return }

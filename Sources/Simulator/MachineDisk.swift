@@ -103,5 +103,10 @@ private final class MachineFile: DiskFile {
         try file.truncate(to: byteCount)
     }
 
+    func allocate(_ range: Range<UInt64>) throws(DiskError) -> Bool {
+        try disk.check("write", path)
+        return try file.allocate(range)
+    }
+
     func close() { file.close() }
 }

@@ -69,7 +69,7 @@ extension DurableLog {
         isActiveBeingFilled = true
         work.perform { () -> (UInt64, DiskError?) in
             var filled = start
-            do throws(DiskError) { try fillWithZeros(file, from: &filled, to: end) } catch { return (filled, error) }
+            do throws(DiskError) { try extendWithZeros(file, from: &filled, to: end) } catch { return (filled, error) }
             return (filled, nil)
         } completion: { [self] filled, error in
             isActiveBeingFilled = false

@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralRaft
 
 /// The log of a node: one sequence of batches for all its groups, in segment files that are filled with zeros ahead of
-/// time, so that a batch costs one write and one fdatasync of data alone. The bytes are in docs/internals/disk-format.md.
+/// time, so that a batch costs one write and one fdatasync. The bytes are in docs/internals/disk-format.md.
 ///
 /// Confined to one loop; what blocks runs in work items. At most one batch is being written at a time, which is what
 /// makes a torn write possible at the very end of the log only.
@@ -45,6 +45,7 @@ public final class DurableLog {
     private var pending: PendingBatch?
     /// For the next batch, when it is not large.
     private var spare: AlignedBytes?
+    private var prewrites = Prewrites()
     private var isBatchInFlight = false
     private var closing: Closing = .open
 
@@ -209,13 +210,16 @@ public final class DurableLog {
         let fillEnd = filled < needed ? fillEnd(from: needed) : filled
         let piece = SegmentPiece(
             batch, sequence: nextSequence, at: active.position, tail: active.tail, capacity: fillEnd, memory: memory)
+        let prewritten = prewrites.range(
+            after: active.position..<needed, byteCountMax: limits.fillByteCount / 4, fileEnd: fillEnd)
         isBatchFilling = fillEnd > filled
         isBatchInFlight = true
         work.perform { () -> (Outcome, UInt64) in
-            var filled = filled
+            var (filled, start) = (filled, prewritten.lowerBound)
             do throws(DiskError) {
                 try active.eraseLeftover()
-                try fillWithZeros(file, from: &filled, to: fillEnd)
+                try extendWithZeros(file, from: &filled, to: fillEnd)
+                try fillWithZeros(file, from: &start, to: prewritten.upperBound)
                 try piece.write(to: file)
                 try file.synchronizeData()
             } catch { return (Outcome(error), filled) }
@@ -320,6 +324,7 @@ public final class DurableLog {
         segments.append(Segment(number: prepared.number, path: prepared.path))
         next = PreparedSegment(number: prepared.number + 1, directory: directory)
         nextSequence = sequence
+        prewrites.beginSegment()
         didFindSpace()
         mayRemove = true
         finish(outcome, piece, batchByteCount: byteCount)

@@ -8,7 +8,7 @@ struct PreparedSegment: Sendable {
     var file: (any DiskFile)?
     /// Whether the directory that names it has been synchronized.
     var isLinked = false
-    /// Zeros have been written up to here.
+    /// The file has zeros up to here.
     var filledByteCount: UInt64 = 0
     /// A first batch that found no room may have left something up to here.
     var leftoverByteCount: UInt64 = 0
@@ -32,7 +32,7 @@ struct PreparedSegment: Sendable {
             filledByteCount = max(filledByteCount, leftoverByteCount)
             leftoverByteCount = 0
         }
-        try fillWithZeros(file, from: &filledByteCount, to: byteCount)
+        try extendWithZeros(file, from: &filledByteCount, to: byteCount)
     }
 
     /// Makes the zeros durable, so that they do not weigh on the first batches. A full disk may show here at last;
@@ -81,6 +81,12 @@ func fillWithZeros(_ file: any DiskFile, from start: inout UInt64, to end: UInt6
         try file.write(UnsafeRawBufferPointer(rebasing: zeros.memory.prefix(count)), at: start)
         start += UInt64(count)
     }
+}
+
+/// As `fillWithZeros`, but it only allocates new space if the file system can do that. On a full disk the writes take what is left.
+func extendWithZeros(_ file: any DiskFile, from start: inout UInt64, to end: UInt64) throws(DiskError) {
+    if start < end, try file.byteCount == start, try file.allocate(start..<end) { start = end }
+    try fillWithZeros(file, from: &start, to: end)
 }
 
 extension DiskFile {

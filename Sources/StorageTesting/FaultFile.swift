@@ -155,6 +155,15 @@ final class OpenFaultFile: DiskFile, @unchecked Sendable {
         try operate("truncate") { () throws(DiskError) in file.truncate(to: byteCount) }
     }
 
+    func allocate(_ range: Range<UInt64>) throws(DiskError) -> Bool {
+        try operate("extend") { () throws(DiskError) -> Bool in
+            if disk.isExhausted { return false }
+            if let capacity = disk.capacity, disk.used() + UInt64(range.count) > capacity { return false }
+            file.truncate(to: range.upperBound)
+            return true
+        }
+    }
+
     func close() {}
 
     private func operate<Value>(

@@ -30,6 +30,9 @@ int raftoral_accept(int listener, struct sockaddr *_Nonnull address, socklen_t *
 /// O_DIRECT, which is there for GNU sources only.
 extern const int raftoral_open_direct;
 
+/// fallocate. Unlike posix_fallocate, it fails if the file system does not support it.
+int raftoral_allocate(int descriptor, off_t offset, off_t byte_count);
+
 /// Releases the memory that is free in the heap, and unmaps the pages of the program and its libraries: those that
 /// are needed again come back from the system's memory, and those that only the start needed do not.
 void raftoral_release_memory(void);

@@ -76,10 +76,12 @@ public struct LogLimits: Sendable {
 }
 
 public struct StateLimits: Sendable {
-    /// Pages of one group's state store that are kept in memory for writing. Each reader keeps an eighth of this.
+    /// Pages of one group's state store that are kept in memory for writing. A list keeps 1/8 of this, and a short read 1/64.
     public var cacheByteCount = 64 << 20
     /// Lists and counts that run at the same time. Further ones wait, except one of a namespace that has none running.
     public var scanCountMax = 2
+    /// Short reads that run at the same time, such as those of runs that are not in memory. Each takes a worker thread.
+    public var fetchCountMax = 8
     /// The journal cannot be emptied while a list runs. Beyond this size, new lists wait until it has been.
     public var journalByteCountMax = 64 << 20
 
@@ -439,7 +441,7 @@ public struct ReactorLimits: Sendable {
     /// Jobs of Swift concurrency, and submitted actions, run per turn before input and output get theirs.
     public var jobCountPerTurnMax = 1024
     /// Threads for files and what else would block the loop.
-    public var workThreadCountMax = 8
+    public var workThreadCountMax = 16
     /// For so long the loop and the threads for files look for more work before they sleep, while their waits are that short. It
     /// trades processor time for latency; 0 turns it off.
     public var busyWaitMicrosecondsMax: UInt64 = 500

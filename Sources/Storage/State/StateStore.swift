@@ -5,7 +5,7 @@ import RaftoralRaft
 /// Keeps the state of one group in a SQLite file. Written behind the log, in batches that each bring it to a later applied index; a
 /// crash leaves it at one of them.
 ///
-/// Confined to one loop. Other threads use the file: one connection writes, one makes short reads, and a few make long ones. So
+/// Confined to one loop. Other threads use the file: one connection writes, some make short reads, and others long ones. So
 /// neither kind of read waits for the other, or for a batch. A checkpoint cannot end during a long read, so the two exclude each other.
 package final class StateStore {
     package let group: GroupID
@@ -17,11 +17,10 @@ package final class StateStore {
     private let work: any Work
     private let file: StateFile
     private let writes = Lane(countMax: 1)
-    private let fetches = Lane(countMax: 1)
+    private let fetches: Lane
     /// This lane gets only the reads to which `scanLine` has given a slot.
     private let scans = Lane(countMax: .max)
     private var scanLine: ScanLine<() -> Void>
-    private var idleReaders: [Reader] = []
     private var isCheckpointing = false
     /// Images that wait to take the place of the file. No connection may read meanwhile.
     private var adoptionCount = 0
@@ -32,11 +31,12 @@ package final class StateStore {
 
     package static let suffix = ".state"
 
-    /// Work of one kind, in order.
+    /// Work of one kind, which starts in order.
     private final class Lane {
         let countMax: Int
         var waiting: Deque<(needsFileAlone: Bool, start: () -> Void)> = []
         var runningCount = 0
+        var idleReaders: [Reader] = []
 
         init(countMax: Int) { self.countMax = countMax }
 
@@ -82,7 +82,7 @@ package final class StateStore {
             } else {
                 database = try StateDatabase(
                     reading: path, disk: disk, rows.database.vfs.journalIndex,
-                    cacheByteCount: limits.cacheByteCount / 8)
+                    cacheByteCount: limits.cacheByteCount / (cancellation == nil ? 64 : 8))
                 reader.database = database
             }
             return try database.reading(until: cancellation, query)
@@ -112,6 +112,7 @@ package final class StateStore {
     ) throws(StorageError) {
         self.group = group
         self.work = work
+        fetches = Lane(countMax: max(1, limits.fetchCountMax))
         try onDisk { () throws(DiskError) in try disk.createDurableDirectory(directory) }
         let path = Self.path(of: group, in: directory)
         try DamageNote.refuseNoted(path, disk)
@@ -269,11 +270,11 @@ package final class StateStore {
     ) {
         let lane = cancellation == nil ? fetches : scans
         let start = { [self] in
-            let reader = idleReaders.popLast() ?? Reader()
+            let reader = lane.idleReaders.popLast() ?? Reader()
             if let cancellation { cancellations.append(cancellation) }
             run({ file throws(StorageError) in try file.read(by: reader, until: cancellation, query) }, in: lane) {
                 [self] in
-                idleReaders.append(reader)
+                lane.idleReaders.append(reader)
                 cancellations.removeAll { $0 === cancellation }
                 if let cancellation { scanLine.end(of: cancellation.tenant) }
             } completion: { [self] result in
@@ -294,8 +295,8 @@ package final class StateStore {
         -> Output?
     {
         guard adoptionCount == 0, !isClosed else { return nil }
-        let reader = idleReaders.popLast() ?? Reader()
-        defer { idleReaders.append(reader) }
+        let reader = fetches.idleReaders.popLast() ?? Reader()
+        defer { fetches.idleReaders.append(reader) }
         return try file.read(by: reader, until: nil, query)
     }
 
@@ -319,8 +320,8 @@ package final class StateStore {
     }
 
     private func closeReaders() {
-        for reader in idleReaders { reader.database?.close() }
-        idleReaders = []
+        for reader in fetches.idleReaders + scans.idleReaders { reader.database?.close() }
+        (fetches.idleReaders, scans.idleReaders) = ([], [])
     }
 
     private func startWaiting() {

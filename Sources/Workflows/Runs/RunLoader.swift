@@ -11,11 +11,16 @@ package final class RunLoader {
     ///   had no room for them. They stay for the rest of the call only.
     package typealias Completion = (_ failure: String?) -> Void
 
+    /// A fetch from the state store uses a further thread for every so many runs that the fetch before it has found.
+    private static let runCountPerReader = 4
+
     private let group: any Group
     private let machine: EngineMachine
     private var waiters: Deque<(names: [RunName], completion: Completion)> = []
     private var dueWaiter: (milliseconds: Int64, completion: () -> Void)?
     private var isFetching = false
+    /// Most starts only find that their id is new, which is not worth a further thread.
+    private var lastFoundCount = 0
     /// The blocked entry for which runs were last evicted. No more leave until it is applied, so that it gets all that it needs.
     private var evictedBefore: LogIndex?
     private(set) var fetchCount: UInt64 = 0
@@ -63,10 +68,7 @@ package final class RunLoader {
         }
         (isFetching, fetchCount) = (true, fetchCount + 1)
         engine.cache.willFetch()
-        group.readStore(
-            after: 0, until: nil, { [fetch] database throws(StorageError) in try fetch.perform(in: database) }
-        ) {
-            [self, fetch] result in
+        read(fetch) { [self, fetch] result in
             isFetching = false
             // A snapshot may have replaced the engine. Then the callers ask again.
             let failures = engine === machine.engine ? take(result, of: fetch) : [:]
@@ -83,11 +85,33 @@ package final class RunLoader {
         }
     }
 
+    /// Each run waits for the disk several times, and a disk serves many reads at once. So several threads share the fetch.
+    private func read(_ fetch: Fetch, completion: @escaping (Result<Fetch.Result, StorageError>) -> Void) {
+        let parts = fetch.divided(
+            into: min(1 + lastFoundCount / Self.runCountPerReader, group.node.limits.state.fetchCountMax))
+        var (whole, leftCount) = (Fetch.Result(), parts.count)
+        var failure: StorageError?
+        for part in parts {
+            group.readStore(after: 0, until: nil) { database throws(StorageError) in
+                try part.perform(in: database)
+            } completion: { (result: Result<Fetch.Result, StorageError>) in
+                switch result {
+                case .success(let fetched): whole.add(fetched)
+                case .failure(let error): failure = failure ?? error
+                }
+                leftCount -= 1
+                guard leftCount == 0 else { return }
+                if let failure { completion(.failure(failure)) } else { completion(.success(whole)) }
+            }
+        }
+    }
+
     private func take(_ result: Result<Fetch.Result, StorageError>, of fetch: Fetch) -> [RunName: String] {
         let engine = machine.engine
         defer { engine.cache.didFetch() }
         switch result {
         case .success(let fetched):
+            lastFoundCount = fetched.runs.count
             fetched.give(to: engine)
             if let next = fetched.nextDeadline { engine.noteUncached(next) }
             if !fetched.failures.isEmpty { report(fetched.failures) }

@@ -9,6 +9,8 @@ struct Fetch: Sendable {
     var due: (first: ExecutionMachine.Deadline, milliseconds: Int64, countMax: Int)?
     let group: GroupID
     let limits: WorkflowLimits
+    /// Which part of a divided fetch this is. The parts share the due runs and the memory.
+    var part = (number: 0, count: 1)
 
     /// Sendable, because its runs pass from the thread that has made them to the loop, and only one has them at a time.
     struct Result: @unchecked Sendable {
@@ -21,16 +23,43 @@ struct Fetch: Sendable {
         /// The first one whose run was not read.
         var nextDeadline: ExecutionMachine.Deadline?
 
+        mutating func add(_ other: Result) {
+            runs += other.runs
+            answers += other.answers
+            histories += other.histories
+            failures.merge(other.failures) { first, _ in first }
+            if let next = other.nextDeadline { nextDeadline = min(next, nextDeadline ?? next) }
+        }
+
         func give(to engine: ExecutionMachine) {
             engine.take(fetched: runs, answers: answers)
             for (run, events) in histories { engine.take(fetched: events, of: run) }
         }
     }
 
+    /// Returns up to `countMax` parts, which can be read at the same time, and which need not see the same batch of the store.
+    func divided(into countMax: Int) -> [Fetch] {
+        let count = due == nil ? min(countMax, needs.names.count) : countMax
+        guard count > 1 else { return [self] }
+        var parts = (0..<count).map { Fetch(due: due, group: group, limits: limits, part: ($0, count)) }
+        parts[0].needs.histories = needs.histories
+        var seen: Set<RunName> = []
+        // The most urgent names come first, in each part too.
+        for name in needs.names where seen.insert(name).inserted {
+            parts[(seen.count - 1) % count].needs.names.append(name)
+        }
+        return parts
+    }
+
+    /// Parts may see different deadlines, so the run alone decides which part reads it. The factor spreads evenly spaced indexes.
+    private func isInPart(_ run: LogIndex) -> Bool {
+        Int((run.rawValue &* 0x9E37_79B9_7F4A_7C15) >> 40) % part.count == part.number
+    }
+
     func perform(in database: StateDatabase) throws(StorageError) -> Result {
         let reader = RunReader(database, group: group)
         var (result, read): (Result, Set<LogIndex>) = (Result(), [])
-        var leftByteCount = max(limits.cacheByteCountMax / 16, 1)
+        var leftByteCount = max(limits.cacheByteCountMax / 16 / part.count, 1)
         /// False: it cannot be read.
         func attempt(_ name: RunName, _ body: () throws -> Void) throws(StorageError) -> Bool {
             do { try body() } catch let error as StorageError { throw error } catch {
@@ -65,13 +94,13 @@ struct Fetch: Sendable {
         }
         guard let due else { return result }
         // Entries that wait must not keep timers from firing.
-        leftByteCount = max(leftByteCount, limits.cacheByteCountMax / 64, 1)
+        leftByteCount = max(leftByteCount, limits.cacheByteCountMax / 64 / part.count, 1)
         for (place, deadline) in try reader.deadlines(from: due.first, count: due.countMax + 1).enumerated() {
             guard deadline.milliseconds <= due.milliseconds, place < due.countMax, leftByteCount > 0 else {
                 result.nextDeadline = deadline
                 break
             }
-            _ = try add(deadline.run, as: .index(deadline.run))
+            if isInPart(deadline.run) { _ = try add(deadline.run, as: .index(deadline.run)) }
         }
         return result
     }

@@ -89,15 +89,15 @@ struct StateRows {
                 "INSERT OR REPLACE INTO head VALUES (1, ?, ?, ?, ?, ?, 0, 0, ?)", .number(group.rawValue),
                 .number(batch.head.metadata.index.rawValue), .number(batch.head.metadata.term.rawValue),
                 .bytes(configuration.bytes), .number(batch.head.digest), batch.blob.map { .bytes($0) } ?? .null)
+            // From this transaction on, older programs refuse the file. The steps choose the format of their rows by the version.
+            if try database.number("PRAGMA user_version") < batch.schemaVersion {
+                try database.run("PRAGMA user_version = \(batch.schemaVersion)")
+            }
             for step in batch.steps {
                 switch step {
                 case .statement(let sql, let values): try database.execute(sql, values)
                 case .work(let work): try work(database)
                 }
-            }
-            // From this transaction on, older programs refuse the file.
-            if try database.number("PRAGMA user_version") < batch.schemaVersion {
-                try database.run("PRAGMA user_version = \(batch.schemaVersion)")
             }
         }
     }

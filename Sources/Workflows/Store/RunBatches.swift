@@ -55,7 +55,7 @@ struct RunBatches {
             writer.limits = limits
             var budget = RunWriter.Budget(runCount: Self.deletedCountPerBatchMax + 2 * runs.count)
             let hasFreePages = try database.deleting { pageCountMax throws(StorageError) in
-                for run in runs { try writer.write(run) }
+                try writer.write(all: runs)
                 budget.runCount = min(budget.runCount, max(2, pageCountMax / Self.pageCountPerDeletion))
                 for (namespace, end) in expiries {
                     outcome.oldestEnds[namespace] = .some(

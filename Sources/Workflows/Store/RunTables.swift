@@ -45,7 +45,8 @@ package enum RunTables {
 
     static func tables(indexes: [any RunIndex.Type]) -> Tables {
         var tables = Tables(
-            creation: creation + WaitRows.creation + RecentEnds.creation + UsageRows.creation, removal: "")
+            creation: creation + WaitRows.creation + RecentEnds.creation + UsageRows.creation + RowPacker.creation,
+            removal: "")
         tables.salvage = { source, target throws(StorageError) in
             try RunSalvage(target: target, indexes: indexes).copy(from: source)
         }
@@ -85,6 +86,7 @@ package enum RunTables {
 
 /// Rows that a feature keeps for each run. They change in the transaction in which the run does, on the store's thread.
 package protocol RunIndex: SendableMetatype {
+    /// The run's new rows in `run_states` and `run_events` can be read here only if it `hasOpenFailure`.
     /// - Parameter old: nil for a new run.
     static func update(_ run: LogIndex, from old: ExecutionState?, to new: ExecutionState, in database: StateDatabase)
         throws(StorageError)

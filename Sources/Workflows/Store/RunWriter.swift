@@ -12,11 +12,14 @@ package struct RunWriter {
         let status: Int64
     }
 
-    /// The events in one row of the state store, unless a single one is larger. A reader of one event reads its whole row.
-    private static let eventRowByteCountMax = 32 << 10
+    /// A larger row of the state store is inserted alone, because a statement keeps copies of its values.
+    private static let bulkRowByteCountMax = 32 << 10
 
     private let database: StateDatabase
     private let indexes: [any RunIndex.Type]
+    var packer: RowPacker
+    private var newStates: BulkInsertion
+    private var newEvents: BulkInsertion
     private var counts: [Counted: Int64] = [:]
     private var slots = SlotRows()
     private var waits = WaitRows()
@@ -31,21 +34,39 @@ package struct RunWriter {
 
     package init(_ database: StateDatabase, indexes: [any RunIndex.Type]) {
         (self.database, self.indexes) = (database, indexes)
+        packer = RowPacker(database)
+        newStates = BulkInsertion(into: "run_states", columnCount: 25, of: database)
+        newEvents = BulkInsertion(into: "run_events", columnCount: 3, of: database)
     }
 
     // MARK: - Writing
 
-    package mutating func write(_ stored: StoredExecution) throws(StorageError) {
+    package mutating func write(_ stored: StoredExecution) throws(StorageError) { try write(all: [stored]) }
+
+    /// Precondition: no run occurs twice.
+    package mutating func write(all runs: [StoredExecution]) throws(StorageError) {
+        for run in runs { try add(run) }
+        try flush()
+    }
+
+    /// Has to precede each statement that may need a row of this batch in `run_states` or `run_events`.
+    private mutating func flush() throws(StorageError) {
+        try newStates.flush()
+        try newEvents.flush()
+    }
+
+    private mutating func add(_ stored: StoredExecution) throws(StorageError) {
         let (state, index) = (stored.state, StateValue.index(stored.index))
         var old: ExecutionState?
         if stored.events.firstID > 1 {
             // A recovery may have left the run behind.
             guard let bytes = try database.first("SELECT state FROM run_states WHERE run = ?", [index], { $0.bytes(0) })
             else { return }
-            old = (try? ExecutionState(stored: bytes)) ?? state
+            old = try database.state(bytes, of: stored.index) ?? state
         } else if state.isImported {
-            old = try removeEarlierRead(of: state, index)
+            old = try removeEarlierRead(of: state, stored.index)
         }
+        let rows = try packer.rows(of: stored)
         let isActive = state.status == .running || state.hasWorkAfterEnd
         let run = isActive ? view(of: state, stored) : nil
         let former = old.flatMap { $0.status == .running ? view(of: $0, stored) : nil }
@@ -67,7 +88,7 @@ package struct RunWriter {
             .integer(stored.events.lastID), .int(stored.historyByteCount), .integer(stored.checkpointCount),
             run?.wakeMilliseconds.map { .integer($0) } ?? .null, owner.map { .number($0.node.rawValue) } ?? .null,
             owner.map { .number($0.incarnation.rawValue) } ?? .null, .integer(stored.isRemembered ? 1 : 0),
-            .bytes(state.encoded()),
+            .bytes(rows.state),
         ]
         let end: [StateValue] = [
             .int(state.status.rawValue), .integer(state.listedEndMilliseconds), .index(state.closedIndex),
@@ -75,36 +96,40 @@ package struct RunWriter {
         // SQLite rewrites the indexes of all columns that are set, also to the same value.
         switch old?.status {
         case nil:
-            var row = [index]
-            row.reserveCapacity(Self.columnCount)
-            for part in [Self.lasting(state), end, changing] { row += part }
-            try database.execute(Self.insertion, row)
+            for columns in [Self.lasting(state, of: index), end, changing] { try newStates.add(columns) }
+            if rows.state.count > Self.bulkRowByteCountMax { try newStates.flush() }
         case state.status: try database.execute(Self.change, changing + [index])
         default: try database.execute(Self.ending, end + changing + [index])
         }
         usage.add(Int64(stored.events.bytes.count), to: state.namespace)
         if state.kind == .activity, let old { try updateOptions(of: index, from: old, to: state) }
         if state.isDeleted, !isActive { return try delete(stored.index) }
-        try write(stored.events, of: index)
+        for (firstID, bytes) in rows.events {
+            try newEvents.add([index, .integer(firstID), .bytes(bytes)])
+            if bytes.count > Self.bulkRowByteCountMax { try newEvents.flush() }
+        }
+        if state.hasOpenFailure { try flush() }
         for other in indexes { try other.update(stored.index, from: old, to: state, in: database) }
     }
 
     /// An import may replace the history of a held run. Returns the stored state, if there is one.
-    private mutating func removeEarlierRead(of state: ExecutionState, _ run: StateValue) throws(StorageError)
+    private mutating func removeEarlierRead(of state: ExecutionState, _ run: LogIndex) throws(StorageError)
         -> ExecutionState?
     {
         let sql = "SELECT state, history_bytes FROM run_states WHERE run = ?"
-        guard let (bytes, byteCount) = try database.first(sql, [run], { ($0.bytes(0), $0.integer(1)) }) else {
+        guard let (bytes, byteCount) = try database.first(sql, [.index(run)], { ($0.bytes(0), $0.integer(1)) }) else {
             return nil
         }
-        try database.execute("DELETE FROM run_events WHERE run = ?", run)
+        let old = try database.state(bytes, of: run) ?? state
+        try deleteEvents(of: run)
         usage.add(-byteCount, to: state.namespace)
         freedByteCounts[state.namespace, default: 0] += byteCount
-        return (try? ExecutionState(stored: bytes)) ?? state
+        return old
     }
 
     /// The search for the newest run of an id relies on later runs ending later. So it skips those for which an import breaks that.
-    private func backdateRuns(endedAfter state: ExecutionState, _ run: StateValue) throws(StorageError) {
+    private mutating func backdateRuns(endedAfter state: ExecutionState, _ run: StateValue) throws(StorageError) {
+        try flush()
         try database.execute(
             """
             UPDATE run_states INDEXED BY states_by_workflow SET superseded = 2
@@ -117,9 +142,6 @@ package struct RunWriter {
         """
     private static let taskKey = "namespace, queue, kind, priority, fairness_key, due_ms, run, event"
     private static let taskDeletion = "DELETE FROM run_tasks WHERE (\(taskKey)) = (?, ?, ?, ?, ?, ?, ?, ?)"
-    private static let columnCount = 25
-    private static let insertion =
-        "INSERT INTO run_states VALUES (?\(String(repeating: ", ?", count: columnCount - 1)))"
     private static let change = "UPDATE run_states SET \(changingColumns) WHERE run = ?"
     private static let ending =
         "UPDATE run_states SET status = ?, closed_ms = ?, closed_index = ?, \(changingColumns) WHERE run = ?"
@@ -138,11 +160,11 @@ package struct RunWriter {
             .integer(new.executionMilliseconds), run)
     }
 
-    private static func lasting(_ state: ExecutionState) -> [StateValue] {
+    private static func lasting(_ state: ExecutionState, of run: StateValue) -> [StateValue] {
         func text(_ text: String?) -> StateValue { text.map { .text($0) } ?? .null }
         let (queue, root) = state.listedColumns
         return [
-            .int(state.section), .text(state.request.workflowID), .text(state.runID),
+            run, .int(state.section), .text(state.request.workflowID), .text(state.runID),
             .text(state.request.workflowType.name), .text(queue), .integer(state.startedMilliseconds),
             .integer(state.executionMilliseconds), text(state.parent?.execution.workflowID),
             text(state.parent?.execution.runID), text(root?.workflowID), text(root?.runID), text(state.ownRequestID),
@@ -156,17 +178,6 @@ package struct RunWriter {
             of: state, id: id, eventCount: stored.events.lastID, historyByteCount: stored.historyByteCount)
         run.workflowHash = stored.workflowHash
         return run
-    }
-
-    private func write(_ events: EventLog.Piece, of run: StateValue) throws(StorageError) {
-        var first = events.firstID
-        while first <= events.lastID {
-            let last = events.pageEnd(from: first, byteCountMax: Self.eventRowByteCountMax)
-            try database.execute(
-                "INSERT INTO run_events VALUES (?, ?, ?)", run, .integer(first),
-                .bytes(events.part(from: first, through: last).bytes))
-            first = last + 1
-        }
     }
 
     private func taskRows(of run: Execution) -> [TaskRow] {
@@ -272,7 +283,13 @@ package struct RunWriter {
         }
     }
 
+    private mutating func deleteEvents(of run: LogIndex) throws(StorageError) {
+        try database.execute("DELETE FROM run_events WHERE run = ?", .index(run))
+        try packer.forget(run)
+    }
+
     private mutating func delete(_ run: LogIndex) throws(StorageError) {
+        try flush()
         let index = StateValue.index(run)
         let row = try database.first(
             "SELECT namespace, type, status, workflow_id, closed_ms, history_bytes, superseded FROM run_states WHERE run = ?",
@@ -285,7 +302,7 @@ package struct RunWriter {
         }
         guard let row else { return }
         try database.execute("DELETE FROM run_states WHERE run = ?", index)
-        try database.execute("DELETE FROM run_events WHERE run = ?", index)
+        try deleteEvents(of: run)
         try Notice.removeAll(
             of: run, in: RunSection(clamping: row.counted.namespace), endMilliseconds: row.end, database)
         // The run before it must not become the newest of its workflow: replicas delete at different times.

@@ -10,6 +10,16 @@ package enum RunName: Hashable, Sendable {
     case runID(UTF8Key)
     /// The Swift run that a request of Raftoral's own API has started.
     case request(Namespace.Number, UTF8Key)
+
+    /// Callers choose only the texts, so the numbers need no keyed hash. `NumericIdentifier` explains this requirement.
+    package func _rawHashValue(seed: Int) -> Int {
+        switch self {
+        case .index(let index): index._rawHashValue(seed: seed)
+        case .runID(let id): id._rawHashValue(seed: seed)
+        case .newest(let number, let id), .request(let number, let id):
+            UInt64(number).mixed(seed: id._rawHashValue(seed: seed))
+        }
+    }
 }
 
 /// The runs that this node has in memory. Not replicated: cache and store together are the state at the applied index, because a

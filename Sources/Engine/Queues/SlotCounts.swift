@@ -13,6 +13,13 @@ package struct SlotCounts: Equatable {
         package init(isOfRuns: Bool, queue: String, key: String? = nil) {
             (self.isOfRuns, self.queue, self.key) = (isOfRuns, UTF8Key(queue), key.map(UTF8Key.init))
         }
+
+        /// Most keys are empty, and then only the queue is hashed. `NumericIdentifier` explains this requirement.
+        package func _rawHashValue(seed: Int) -> Int {
+            let hash = queue._rawHashValue(seed: seed)
+            guard let key else { return hash }
+            return key.text.isEmpty ? ~hash : key._rawHashValue(seed: hash)
+        }
     }
 
     /// Task queues, workflow types, fairness keys and values of attributes for which something runs in one namespace. What would be

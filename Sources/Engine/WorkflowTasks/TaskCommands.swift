@@ -45,7 +45,8 @@ extension ExecutionCommand.CompleteWorkflowTask: AnyLevelCommand {
             default: if command.isClosing { isEnd = true }
             }
         }
-        return run.outbox.receivers(of: messages) + (isEnd ? run.outbox.receiversOfEnd : [])
+        let ofEnd = isEnd ? run.outbox.receiversOfEnd : []
+        return messages.isEmpty ? ofEnd : run.outbox.receivers(of: messages) + ofEnd
     }
 
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {

@@ -6,16 +6,37 @@ import XCTest
 
 /// A history of which only pieces are in memory.
 final class EventLogTests: XCTestCase {
-    private func event(_ id: Int64) -> Temporal.HistoryEvent {
+    private func event(_ id: Int64) -> EventAttributes {
         let name = String(repeating: "s", count: Int(id * 37 % 200))
-        return .init(eventID: id, attributes: .workflowExecutionSignaledEventAttributes(.init(signalName: name)))
+        return .workflowExecutionSignaled(signalName: name)
     }
 
-    private func log(count: Int64) -> EventLog { (1...count).reduce(into: EventLog()) { $0.append(event($1)) } }
+    private func log(count: Int64) -> EventLog {
+        (1...count).reduce(into: EventLog()) { $0.append(event($1), at: 0, index: 0, by: []) }
+    }
 
     private func piece(_ ids: ClosedRange<Int64>) throws -> EventLog.Piece {
         let bytes = log(count: ids.upperBound).slice(from: ids.lowerBound, through: ids.upperBound)
         return try XCTUnwrap(EventLog.Piece(firstID: ids.lowerBound, Array(bytes)))
+    }
+
+    func test_anAppendedEventHasTheBytesOfItsMessage() {
+        var (log, expected) = (EventLog(), [UInt8]())
+        for attributes in [event(1), .workflowTaskStarted(), .workflowExecutionPaused()] {
+            for extra: [UInt8] in [[], [8, 1]] {
+                let number = Int64(extra.count) * 1_234_567
+                let links: [[UInt8]] = extra.isEmpty ? [] : [extra, []]
+                let message = Temporal.HistoryEvent(
+                    eventID: log.nextEventID, eventTime: .init(milliseconds: number), eventType: attributes.eventType,
+                    taskID: number, workerMayIgnore: attributes.eventType == .workflowExecutionPaused,
+                    userMetadata: extra, links: links, principal: extra + extra, attributes: attributes)
+                EventLog.append(message, to: &expected)
+                log.append(
+                    attributes, at: number, index: LogIndex(UInt64(number)), userMetadata: extra, links: links,
+                    by: extra + extra)
+            }
+        }
+        XCTAssertEqual(log.bytes, expected)
     }
 
     func test_piecesBehaveAsASetOfEvents() throws {
@@ -26,8 +47,8 @@ final class EventLogTests: XCTestCase {
                 let id = Int64.random(in: 1...whole.count, using: &random)
                 switch random.next() % 3 {
                 case 0:
-                    whole.append(event(whole.nextEventID))
-                    log.append(event(log.nextEventID))
+                    whole.append(event(whole.nextEventID), at: 0, index: 0, by: [])
+                    log.append(event(log.nextEventID), at: 0, index: 0, by: [])
                     known.insert(whole.count)
                 case 1:
                     let kept = known.sorted().filter { _ in random.next() % 3 == 0 }

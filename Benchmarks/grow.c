@@ -29,6 +29,8 @@
 //   -r        starts with the policy REJECT_DUPLICATE        -t  prints figures for each tenth of the work
 //   -u        uses no sticky queue: each task has the whole history
 //   -O        keeps to the rate -R however many runs are open, and drops a run whose start finds the server overloaded
+//   -m SPAN   takes the N runs from among SPAN, in scattered order
+//   -i        fills payloads with random bytes, which cannot be compressed, instead of random letters
 //   -l        prints "started ID TIME" and "ended ID TIME" for each start and end that the server acknowledges
 #define _GNU_SOURCE
 #include <ftw.h>
@@ -42,11 +44,11 @@
 // ---- Options
 
 static const char *namespace = "default", *prefix = "grow", *dataDirectory, *signalName = "end";
-static long total, first, activityCount = 3, payloadBytes = 1024, signalCount = 1250, width = 2000;
+static long total, span, first, activityCount = 3, payloadBytes = 1024, signalCount = 1250, width = 2000;
 static long concurrency = 200, pollerCount = 32, queueCount = 1, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
 static int ownPID;
-static bool rejectsDuplicates, showsTenths, logsAnswers, isOpenLoop, isSticky = true;
+static bool isIncompressible, rejectsDuplicates, showsTenths, logsAnswers, isOpenLoop, isSticky = true;
 
 // ---- Payloads
 
@@ -189,7 +191,7 @@ static long begunCount, doneCount, refusedCount, shedCount, wrongCount, armedCou
 static double lastProgress, dueTime, latestTimer;
 static char firstProblem[400], identity[48];
 
-static Run *runAt(long run) { return run >= first && run < first + total ? &runs[run - first] : NULL; }
+static Run *runAt(long run) { return run >= first && run < first + (span ? span : total) ? &runs[run - first] : NULL; }
 #define ID "%s-%08ld"
 #define QUEUE "%s-queue-%ld"
 
@@ -320,6 +322,9 @@ static void startSteps(long run) {
   putText(&request, 6, "%s", namespace);
   begin("/raftoral.WorkflowService/StartWorkflow", &request, didStartSteps, run, NULL);
 }
+
+/// The factor is a prime above every span, so no run comes twice.
+static long nextRun(void) { return first + (span ? begunCount++ * 2654435761 % span : begunCount++); }
 
 static void beginRun(long run) {
   if (mode == WAKE) sendSignal(run, signalName);
@@ -539,7 +544,7 @@ static void registerAttribute(void) {
 }
 
 static bool drive(void) {
-  runs = calloc(total, sizeof *runs);
+  runs = calloc(span ? span : total, sizeof *runs);
   registerAttribute();
   Usage before = usage();
   if (mode == JOBS || mode == WORK) {
@@ -557,7 +562,7 @@ static bool drive(void) {
   for (lastProgress = now(); now() < (lastProgress > dueTime ? lastProgress : dueTime) + patience; turn()) {
     long passed = (mode == TIMERS ? armedCount : doneCount) + refusedCount;
     long allowed = runsPerSecond ? (now() - before.time) * runsPerSecond + 1 : total;
-    while (begunCount < total && begunCount < allowed && !refusedCount && (isOpenLoop || mode == DRAIN || mode == WORK || begunCount - passed < concurrency)) beginRun(first + begunCount++);
+    while (begunCount < total && begunCount < allowed && !refusedCount && (isOpenLoop || mode == DRAIN || mode == WORK || begunCount - passed < concurrency)) beginRun(nextRun());
     if (isOffering && begunCount == total) {
       isOffering = false;
       double seconds = now() - before.time;
@@ -702,12 +707,13 @@ static bool idle(void) {
 }
 
 int main(int count, char **arguments) {
-  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:o:p:q:s:w:x:D:N:P:R:S:W:lrtuO")) != -1;) switch (option) {
+  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:m:o:p:q:s:w:x:D:N:P:R:S:W:ilrtuO")) != -1;) switch (option) {
     case 'a': activityCount = atol(optarg); break;
     case 'b': payloadBytes = atol(optarg); break;
     case 'c': concurrency = atol(optarg); break;
     case 'e': signalCount = atol(optarg); break;
     case 'k': connectionCount = atol(optarg); break;
+    case 'm': span = atol(optarg); break;
     case 'o': first = atol(optarg); break;
     case 'p': serverPID = atol(optarg); break;
     case 'q': queueCount = atol(optarg); break;
@@ -721,6 +727,7 @@ int main(int count, char **arguments) {
     case 'S': patience = atol(optarg); break;
     case 'W': width = atol(optarg); break;
     case 'O': isOpenLoop = true; break;
+    case 'i': isIncompressible = true; break;
     case 'l': logsAnswers = true; break;
     case 'r': rejectsDuplicates = true; break;
     case 't': showsTenths = true; break;
@@ -734,12 +741,13 @@ int main(int count, char **arguments) {
   if (mode == MODE_COUNT) die(2, "there is no mode '%s'", arguments[optind + 1]);
   if (total < 1 || first < 0 || first + total > 99999999 || payloadBytes < 0 || payloadBytes > 3 << 20 || concurrency < 1
       || connectionCount < 1 || connectionCount > 500 || queueCount < 1 || pollerCount < 1 || strlen(prefix) > 40
+      || (span && (span < total || first + span > 99999999))
       || strlen(namespace) > 200 || strlen(signalName) > 100 || (mode == STEPS && activityCount > 92))
     die(2, "a number or name is out of range");
 
   signal(SIGPIPE, SIG_IGN);
   setvbuf(stdout, NULL, _IOLBF, 0);
-  for (size_t i = 0; i < sizeof noise; i++) noise[i] = 'a' + random() % 26;
+  for (size_t i = 0; i < sizeof noise; i++) noise[i] = isIncompressible ? random() : 'a' + random() % 26;
   ownPID = getpid();
   snprintf(identity, sizeof identity, "%d@grow-worker-host", ownPID);
   connections = calloc(connectionCount, sizeof *connections);

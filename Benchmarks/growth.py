@@ -16,6 +16,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+import growth_disk
 import growth_queues
 from growth_nodes import SMALL, Failed, Grown, Node, build_grow, free_port, run
 from growth_schedules import schedules
@@ -185,7 +186,6 @@ class Growth:
     # MARK: Ended workflows
 
     def lists(self) -> None:
-        """The rows `lists` and `disk` share their runs."""
         count = self.scaled(1_000_000)
         with self.node() as node:
             self.grow(node, "ended", count, *SMALL)
@@ -200,13 +200,6 @@ class Growth:
             with ThreadPoolExecutor(16) as pool:
                 counts = pool.map(lambda _: Grown(self.generator, node, "count", count).stall_milliseconds, range(16))
                 self.report("longest turn (ms) of 16 counts at once", max(counts), STALL_MILLISECONDS_MAX)
-            history = self.grow(node, "read", min(count, 100))["history_bytes_each"]
-            # The lists have made the store complete. A stop empties its journal.
-            node.process.terminate()
-            node.process.wait()
-            self.report(
-                f"bytes of the store for an ended run with {history:,.0f} of history", node.store_byte_count / count, 3_000
-            )
 
     def retention(self) -> None:
         seconds, retention = self.scaled(1_800), self.scaled(120)
@@ -314,7 +307,8 @@ class Growth:
 # What runs a row, and the GiB of disk that it needs at full size.
 ROWS: dict[str, tuple[Callable[[Growth], None], int]] = {
     "waiting": (Growth.waiting, 16), "restart": (Growth.waiting, 14), "election": (Growth.waiting, 52),
-    "overview": (Growth.overview, 3), "started": (Growth.started, 12), "entities": (Growth.entities, 7), "lists": (Growth.lists, 5), "disk": (Growth.lists, 5),
+    "overview": (Growth.overview, 3), "started": (Growth.started, 12), "entities": (Growth.entities, 7), "lists": (Growth.lists, 5),
+    "disk": (growth_disk.disk, 4), "written": (growth_disk.written, 3), "cold": (growth_disk.cold, 3),
     "turns": (Growth.turns, 2), "retention": (Growth.retention, 5), "rates": (Growth.rates, 1), "large": (Growth.large, 44),
     "fairness": (growth_queues.fairness, 3), "batch": (growth_queues.batch, 1),
     "schedules": (schedules, 1), "activities": (Growth.activities, 4),
@@ -325,7 +319,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     add_rows(parser, ROWS)
     parser.add_argument("--scale", type=float, default=1, help="from 0.001 to 1: the share of the runs and of the time")
-    parser.add_argument("--former", type=pathlib.Path, help="an earlier raftoral program, with which the rates are compared")
+    parser.add_argument("--former", type=pathlib.Path, help="an earlier raftoral program, for the rows rates, disk, written and cold")
     parser.add_argument("--folder", type=pathlib.Path, default=ROOT / ".build", help="where the data goes")
     arguments = parser.parse_args()
     if not 0.001 <= arguments.scale <= 1:

@@ -69,6 +69,12 @@ class Node:
         self.process.kill()
         self.process.wait()
 
+    def stop(self) -> None:
+        """Afterwards the store has all changes, because a count waits for them, and its journal is empty."""
+        self.call("CountWorkflowExecutions")
+        self.process.terminate()
+        self.process.wait()
+
     def __enter__(self) -> Node:  # noqa: PYI034
         try:
             wait_until("the node is ready", self.is_ready, PATIENCE)

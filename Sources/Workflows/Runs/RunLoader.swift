@@ -11,7 +11,7 @@ package final class RunLoader {
     ///   had no room for them. They stay for the rest of the call only.
     package typealias Completion = (_ failure: String?) -> Void
 
-    /// A fetch from the state store uses a further thread for every so many runs that the fetch before it has found.
+    /// A fetch from the state store uses a further thread for every so many runs that recent fetches have found.
     private static let runCountPerReader = 4
 
     private let group: any Group
@@ -20,7 +20,7 @@ package final class RunLoader {
     private var dueWaiter: (milliseconds: Int64, completion: () -> Void)?
     private var isFetching = false
     /// Most starts only find that their id is new, which is not worth a further thread.
-    private var lastFoundCount = 0
+    private var recentFoundCount = 0
     /// The blocked entry for which runs were last evicted. No more leave until it is applied, so that it gets all that it needs.
     private var evictedBefore: LogIndex?
     private(set) var fetchCount: UInt64 = 0
@@ -88,7 +88,7 @@ package final class RunLoader {
     /// Each run waits for the disk several times, and a disk serves many reads at once. So several threads share the fetch.
     private func read(_ fetch: Fetch, completion: @escaping (Result<Fetch.Result, StorageError>) -> Void) {
         let parts = fetch.divided(
-            into: min(1 + lastFoundCount / Self.runCountPerReader, group.node.limits.state.fetchCountMax))
+            into: min(1 + recentFoundCount / Self.runCountPerReader, group.node.limits.state.fetchCountMax))
         var (whole, leftCount) = (Fetch.Result(), parts.count)
         var failure: StorageError?
         for part in parts {
@@ -111,7 +111,7 @@ package final class RunLoader {
         defer { engine.cache.didFetch() }
         switch result {
         case .success(let fetched):
-            lastFoundCount = fetched.runs.count
+            recentFoundCount = max(fetched.runs.count, recentFoundCount / 2)
             fetched.give(to: engine)
             if let next = fetched.nextDeadline { engine.noteUncached(next) }
             if !fetched.failures.isEmpty { report(fetched.failures) }

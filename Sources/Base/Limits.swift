@@ -443,7 +443,7 @@ public struct ReactorLimits: Sendable {
     /// Threads for files and what else would block the loop.
     public var workThreadCountMax = 16
     /// For so long the loop and the threads for files look for more work before they sleep, while their waits are that short. It
-    /// trades processor time for latency; 0 turns it off.
+    /// trades processor time for latency; 0 (`--no-busy-wait`) turns it off. It is always off under a CPU quota.
     public var busyWaitMicrosecondsMax: UInt64 = 500
     /// Threads that ask the resolver. Each may be held up by it for long.
     public var resolverThreadCountMax = 4

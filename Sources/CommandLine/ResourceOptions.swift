@@ -2,7 +2,7 @@ import ArgumentParser
 import RaftoralBase
 import RaftoralClientCommands
 
-/// What `serve` and `dev` may keep in memory and on disk.
+/// What `serve` and `dev` may use of memory, disk and processor.
 struct ResourceOptions: ParsableArguments {
     @Option(
         help: .size("The node's memory limit, such as 512MiB or 2GiB. Runs that do not fit stay on disk."),
@@ -13,13 +13,20 @@ struct ResourceOptions: ParsableArguments {
         help: .duration("The shortest retention that a namespace may be given, from 1s."), transform: TimeSpan.argument)
     var minRetention = TimeSpan(seconds: Int64(WorkflowLimits().retentionMillisecondsMin / 1000))
 
+    @Flag(help: "Never busy-wait for work. This saves CPU time and adds latency. It is automatic under a CPU quota.")
+    var noBusyWait = false
+
     @Option(help: ConfigOption.help, completion: .file()) var config: String?
 
     /// The same as flags, for a node in another process.
-    var flags: [String] { ["--memory=\(memory.byteCount)", "--min-retention=\(minRetention.seconds)s"] }
+    var flags: [String] {
+        ["--memory=\(memory.byteCount)", "--min-retention=\(minRetention.seconds)s"]
+            + (noBusyWait ? ["--no-busy-wait"] : [])
+    }
 
     func apply(to limits: inout Limits) {
         limits.fit(memoryByteCount: memory.byteCount)
+        if noBusyWait { limits.reactor.busyWaitMicrosecondsMax = 0 }
         limits.workflow.retentionMillisecondsMin = Int(minRetention.seconds) * 1000
     }
 }

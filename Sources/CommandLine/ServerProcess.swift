@@ -62,7 +62,7 @@ final class ServerProcess {
             logFormat.line(.warning, "lines were dropped, because nobody read them in time", ["count": "\(count)"])
         }
         LineLogHandler.install(level: settings.logLevel, format: settings.logFormat)
-        let loop = try EventLoop()
+        let loop = try EventLoop(limits: reactor)
         let code = ServerProcess(settings, on: loop).run()
         loop.close()
         Console.flush()

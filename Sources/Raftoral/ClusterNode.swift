@@ -57,7 +57,7 @@ public final class ClusterNode: WorkflowClient {
     /// Starts the node and runs it until `stop` is called or the task is cancelled; then it leaves in order. Throws when it cannot
     /// start, or stops by itself. To be called once.
     public func serve() async throws {
-        let thread = try LoopThread()
+        let thread = try LoopThread(limits: configuration.limits.reactor)
         let started: RunningNode
         do {
             started = try await RunningNode.start(

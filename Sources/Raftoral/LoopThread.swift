@@ -49,8 +49,10 @@ public final class LoopThread: Sendable {
 }
 
 /// Runs `body` with a loop that ends with it.
-package func withLoopThread<Output>(name: String, _ body: (EventLoop) async throws -> Output) async throws -> Output {
-    let thread = try LoopThread(name: name)
+package func withLoopThread<Output>(
+    name: String, limits: ReactorLimits = ReactorLimits(), _ body: (EventLoop) async throws -> Output
+) async throws -> Output {
+    let thread = try LoopThread(name: name, limits: limits)
     let outcome: Result<Output, any Error>
     do { outcome = .success(try await body(thread.loop)) } catch { outcome = .failure(error) }
     await thread.end()

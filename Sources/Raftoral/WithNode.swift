@@ -20,7 +20,7 @@ public func withNode<Output>(
     adminAddress: HostPort? = nil, security: SecurityFiles = SecurityFiles(),
     logger: Logger = Logger(label: "raftoral"), body: (_ node: RunningNode) async throws -> Output
 ) async throws -> Output {
-    try await withLoopThread(name: "raftoral") { loop in
+    try await withLoopThread(name: "raftoral", limits: configuration.limits.reactor) { loop in
         let node = try await RunningNode.start(
             configuration, on: loop, adminAddress: adminAddress, security: security, logger: logger
         ) { registry in

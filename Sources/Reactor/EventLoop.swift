@@ -38,6 +38,7 @@ public final class EventLoop: @unchecked Sendable {
     private var jobs = Deque<LoopJob>()
     private var phase = Phase.open
     private var isStopping = false
+    let mayBusyWait: Bool
     private var busyWait: BusyWait
     /// Since when no turn has had anything to do.
     private var idleSince: Nanoseconds?
@@ -73,9 +74,11 @@ public final class EventLoop: @unchecked Sendable {
         _ = brokenPipesAreErrors
         self.limits = limits
         callers = LoopCallers(limits: limits)
-        busyWait = BusyWait(microsecondsMax: limits.busyWaitMicrosecondsMax)
-        workThreads = WorkThreads(
-            countMax: limits.workThreadCountMax, busyWaitMicrosecondsMax: limits.busyWaitMicrosecondsMax)
+        // Under a quota, busy waiting uses up time for which the system later suspends the whole process.
+        let span = limits.busyWaitMicrosecondsMax == 0 || CPUQuota.isSetForProcess ? 0 : limits.busyWaitMicrosecondsMax
+        mayBusyWait = span > 0
+        busyWait = BusyWait(microsecondsMax: span)
+        workThreads = WorkThreads(countMax: limits.workThreadCountMax, busyWaitMicrosecondsMax: span)
         resolverThreads = WorkThreads(countMax: limits.resolverThreadCountMax)
         stepThreads = StepThreads(countMax: limits.stepThreadCountMax)
         uvLoop = .allocate(capacity: 1)

@@ -18,6 +18,9 @@ extension EventLoop {
             "Connections closed at once, because too few descriptors were left.",
             refusedConnectionCount)
         exposition.gauge(
+            "raftoral_loop_busy_wait_enabled", "0: busy waiting is off, by configuration or because of a CPU quota.",
+            mayBusyWait)
+        exposition.gauge(
             "raftoral_loop_resources", "Open sockets, files and work items of the event loop.", resourceCount)
     }
 }
@@ -74,7 +77,7 @@ public enum ProcessMetrics {
         return bootSeconds + ticks / Double(max(1, sysconf(Int32(_SC_CLK_TCK))))
     }()
 
-    private static func text(of path: String) -> String? {
+    static func text(of path: String) -> String? {
         // These files have no size; a page holds what is asked of them, but for the many CPUs of /proc/stat.
         var buffer = [UInt8](repeating: 0, count: 256 << 10)
         guard let file = try? FileDisk().open(path, .readOnly),

@@ -26,6 +26,8 @@ package struct Progress: Sendable {
     package private(set) var inflights: Inflights
     /// The highest commit index sent since the follower may have lost messages.
     private var sentCommit: LogIndex = 0
+    /// The end of the log when the follower last forwarded a proposal or a read. Its callers wait for this commit index.
+    var awaitedCommit: LogIndex = 0
 
     package init(match: LogIndex = 0, next: LogIndex, isLearner: Bool, recentActive: Bool, inflights: Inflights) {
         self.match = match
@@ -99,6 +101,9 @@ package struct Progress: Sendable {
     /// Whether telling the follower this commit index can make it commit more: it cannot commit beyond the entries
     /// sent, and what was sent once need not be sent again.
     package func canBumpCommit(_ index: LogIndex) -> Bool { index > sentCommit && sentCommit < next - 1 }
+
+    /// Whether the follower has yet to learn that what it waits for, or the entry at `index`, is committed.
+    func awaitsCommit(orOf index: LogIndex) -> Bool { sentCommit < max(awaitedCommit, index) }
 
     package mutating func pauseFlow() { isFlowPaused = true }
     package mutating func resumeFlow() { isFlowPaused = false }

@@ -44,6 +44,8 @@ public struct RaftConfiguration: Sendable {
     public var disableConfChangeValidation = false
     /// A leader that is no longer a voter steps down.
     public var stepDownOnRemoval = false
+    /// Omits appends that only carry a commit index which a later message will carry, and acknowledgements of such appends.
+    package var omitsCommitMessages = false
     @_spi(Injected) public var injectedBugs: InjectedBugs = []
     /// Draws the election timeouts.
     public var random: SeededRandom

@@ -56,9 +56,14 @@ extension RaftCore {
             return
         }
         let previous = LogPosition(term: message.logTerm, index: message.index)
+        let committed = log.committed
         switch log.maybeAppend(after: previous, message.entries, leaderCommit: message.commit) {
         case .accepted(let last, let conflict, let truncation):
             emit(conflict, truncation)
+            // Entries of this term were acknowledged when they came. If that was lost, the leader asks again after a
+            // heartbeat, with an append that commits nothing new.
+            let onlyCommits = message.entries.isEmpty && message.logTerm == term && log.committed > committed
+            if onlyCommits && configuration.omitsCommitMessages { return }
             send(Message(kind: .appendResponse, to: message.from, index: last))
         case .mismatch:
             rejectAppend(message)

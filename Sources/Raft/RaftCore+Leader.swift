@@ -9,7 +9,9 @@ extension RaftCore {
             checkQuorum()
         case .propose:
             try propose(message.entries)
+            recordWait(of: message.from)
         case .readIndex:
+            recordWait(of: message.from)
             handleRead(from: message.from, context: message.context)
         case .appendResponse, .heartbeatResponse, .snapshotStatus, .unreachable, .transferLeader:
             // These are about one member. Responses of former members are dropped.
@@ -147,10 +149,10 @@ extension RaftCore {
         // An acknowledgement of what is committed commits nothing further.
         if message.index > log.committed && maybeCommit() {
             releasePostponedReads()
-            broadcastAppend()
+            broadcastCommit()
         } else if !isSelf && members.progress[member].canBumpCommit(log.committed) {
             // The next heartbeat would tell too, but later.
-            sendAppend(to: member)
+            sendCommit(to: member)
         }
         if !isSelf {
             // The window may have opened for several messages.

@@ -9,6 +9,24 @@ extension RaftCore {
     /// Even if there is nothing to append: the message carries the commit index.
     mutating func sendAppend(to member: Int) { _ = maybeSendAppend(to: member, evenIfEmpty: true) }
 
+    mutating func broadcastCommit() {
+        for member in 0..<members.progress.count where members.progress.ids[member] != id { sendCommit(to: member) }
+    }
+
+    /// While further entries are uncommitted, the next commit or append tells a follower soon enough, unless it waits.
+    mutating func sendCommit(to member: Int) {
+        let canWait =
+            configuration.omitsCommitMessages && log.committed < log.lastIndex
+            && members.progress[member].state == .replicate
+            && !members.progress[member].awaitsCommit(orOf: leadership.pendingConfIndex)
+        _ = maybeSendAppend(to: member, evenIfEmpty: !canWait)
+    }
+
+    mutating func recordWait(of follower: NodeID) {
+        guard let member = members.progress.position(of: follower) else { return }
+        members.progress[member].awaitedCommit = log.lastIndex
+    }
+
     /// False when nothing was sent: the flow is paused, or there was nothing to send.
     mutating func maybeSendAppend(to member: Int, evenIfEmpty: Bool) -> Bool {
         // Stored properties only: whatever else is asked of an element copies it.

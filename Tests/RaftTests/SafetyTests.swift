@@ -69,6 +69,7 @@ final class SafetyTests: XCTestCase {
             run(seeds: 500..<530, steps: 8000, voters: 3, spare: 3, faults: faults) {
                 $0.asyncStorageWrites = async
                 $0.stepDownOnRemoval = true
+                $0.omitsCommitMessages = async
                 $0.preVote = async
                 $0.checkQuorum = async
             }

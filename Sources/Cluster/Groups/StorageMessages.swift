@@ -13,6 +13,7 @@ extension RaftConfiguration {
         inflightByteCountMax = limits.inflightByteCountMax
         checkQuorum = true
         preVote = true
+        omitsCommitMessages = true
         stepDownOnRemoval = true
     }
 }

@@ -66,25 +66,23 @@ package final class NodeContext {
     /// Unique in the cluster, because the incarnations of a node are.
     package func makeRequestID() -> String {
         let number = UInt64.random(in: 0 ... .max, using: &random)
-        return String(unsafeUninitializedCapacity: 14 + 21 + 21) { text in
+        return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 14 + 21 + 21) { text in
             // From the last digit to the first.
-            var count = 0
-            func add(_ value: UInt64, radix: UInt64) {
+            var start = text.count
+            @inline(__always) func add(_ value: UInt64, radix: UInt64) {
                 var rest = value
                 repeat {
                     let digit = UInt8(truncatingIfNeeded: rest % radix)
-                    text[count] = digit < 10 ? UInt8(ascii: "0") + digit : UInt8(ascii: "a") - 10 + digit
-                    (count, rest) = (count + 1, rest / radix)
+                    (start, rest) = (start &- 1, rest / radix)
+                    text[start] = digit &+ (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
                 } while rest > 0
-                text[count] = UInt8(ascii: "-")
-                count += 1
+                start &-= 1
+                text[start] = UInt8(ascii: "-")
             }
             add(number, radix: 36)
             add(incarnation.rawValue, radix: 10)
             add(id.rawValue, radix: 10)
-            var digits = text[..<(count - 1)]
-            digits.reverse()
-            return count - 1
+            return String(decoding: UnsafeBufferPointer(rebasing: text[(start + 1)...]), as: UTF8.self)
         }
     }
 }

@@ -72,7 +72,10 @@ struct PendingProposals {
     }
 
     /// The next proposals to hand to Raft, up to about `byteCountMax` bytes of data.
-    mutating func nextBatch(byteCountMax: UInt64, now: Nanoseconds) -> [(sequence: UInt64, data: [UInt8])] {
+    /// - Parameter stamp: the leader's time. It is written here, where the data has no second owner and need not be copied.
+    mutating func nextBatch(byteCountMax: UInt64, now: Nanoseconds, stamp: Int64? = nil) -> [(
+        sequence: UInt64, data: [UInt8]
+    )] {
         var batch: [(sequence: UInt64, data: [UInt8])] = []
         batch.reserveCapacity(min(toPropose.count, 1_024))
         var taken: UInt64 = 0
@@ -81,12 +84,13 @@ struct PendingProposals {
                 toPropose.removeFirst()
                 continue
             }
-            let data = arrivals[index].data
-            guard batch.isEmpty || taken + UInt64(data.count) <= byteCountMax else { break }
+            let pending = arrivals[index]
+            taken += UInt64(pending.data.count)
+            guard batch.isEmpty || taken <= byteCountMax else { break }
             toPropose.removeFirst()
-            arrivals[index].proposedAt = max(now, 1)
-            taken += UInt64(data.count)
-            batch.append((sequence, data))
+            pending.proposedAt = max(now, 1)
+            if let stamp { ProposalEnvelope.stamp(&pending.data, timeMilliseconds: stamp) }
+            batch.append((sequence, pending.data))
         }
         return batch
     }

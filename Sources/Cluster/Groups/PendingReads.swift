@@ -34,7 +34,7 @@ struct PendingReads {
         }
         let sequence = nextSequence
         nextSequence += 1
-        asked.append(contentsOf: waiting.map { (sequence, $0) })
+        for read in waiting { asked.append((sequence, read)) }
         waiting.removeAll(keepingCapacity: true)
         askedAt = now
         return sequence
@@ -48,13 +48,15 @@ struct PendingReads {
     mutating func confirm(_ sequence: UInt64, index: LogIndex) {
         // In order of their questions.
         let count = asked.firstIndex { $0.sequence > sequence } ?? asked.count
-        confirmed.append(contentsOf: asked.prefix(count).map { (index, $0.read) })
+        for place in 0..<count { confirmed.append((index, asked[place].read)) }
         asked.removeFirst(count)
     }
 
     mutating func takeReady(applied: LogIndex) -> [Completion] {
         guard confirmed.contains(where: { $0.index <= applied }) else { return [] }
-        let ready = confirmed.filter { $0.index <= applied }.map(\.read.completion)
+        var ready: [Completion] = []
+        ready.reserveCapacity(confirmed.count)
+        for (index, read) in confirmed where index <= applied { ready.append(read.completion) }
         confirmed.removeAll { $0.index <= applied }
         return ready
     }

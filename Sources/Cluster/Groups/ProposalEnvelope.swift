@@ -16,21 +16,26 @@ package struct ProposalEnvelope {
     package var payload: ArraySlice<UInt8>
 
     static func encode(payload: [UInt8], origin: ProposalID) -> [UInt8] {
-        var writer = ByteWriter(capacity: byteCount + payload.count)
-        writer.append(version)
-        writer.append(signed: 0)
-        writer.append(fixed: origin.node.rawValue)
-        writer.append(fixed: origin.incarnation.rawValue)
-        writer.append(fixed: origin.sequence)
-        writer.append(raw: payload)
-        return writer.bytes
+        [UInt8](unsafeUninitializedCapacity: byteCount + payload.count) { buffer, count in
+            let bytes = UnsafeMutableRawBufferPointer(buffer)
+            bytes[0] = version
+            bytes.storeBytes(of: 0, toByteOffset: timeOffset, as: Int64.self)
+            bytes.storeBytes(of: origin.node.rawValue.littleEndian, toByteOffset: 9, as: UInt64.self)
+            bytes.storeBytes(of: origin.incarnation.rawValue.littleEndian, toByteOffset: 17, as: UInt64.self)
+            bytes.storeBytes(of: origin.sequence.littleEndian, toByteOffset: 25, as: UInt64.self)
+            payload.withUnsafeBytes {
+                UnsafeMutableRawBufferPointer(rebasing: bytes[byteCount...]).copyMemory(from: $0)
+            }
+            count = byteCount + payload.count
+        }
     }
 
     /// Writes the leader's time into an encoded envelope; leaves anything else as it is.
     static func stamp(_ data: inout [UInt8], timeMilliseconds: Int64) {
         guard data.count >= byteCount, data[0] == version else { return }
-        let bits = UInt64(bitPattern: timeMilliseconds)
-        for index in 0..<8 { data[timeOffset + index] = UInt8(truncatingIfNeeded: bits >> UInt64(8 * index)) }
+        data.withUnsafeMutableBytes {
+            $0.storeBytes(of: timeMilliseconds.littleEndian, toByteOffset: timeOffset, as: Int64.self)
+        }
     }
 
     /// The time in an encoded envelope; nil of anything else.

@@ -92,7 +92,7 @@ final class RaftGroup {
         mutating func removeAll() {
             messages.removeAll(keepingCapacity: true)
             writes.removeAll(keepingCapacity: true)
-            if !answers.isEmpty { answers = [] }
+            if !answers.isEmpty { answers.removeAll(keepingCapacity: true) }
             configurationChanged = false
         }
     }
@@ -163,17 +163,12 @@ final class RaftGroup {
     /// Hands waiting proposals to Raft, which appends them here or forwards them to the leader.
     func propose(now: Nanoseconds, milliseconds: @autoclosure () -> Int64) {
         while proposals.hasUnproposed, leader != .none {
-            let batch = proposals.nextBatch(byteCountMax: limits.raft.messageByteCountMax, now: now)
+            let stamp = isLeader ? milliseconds() : nil
+            let batch = proposals.nextBatch(byteCountMax: limits.raft.messageByteCountMax, now: now, stamp: stamp)
             guard !batch.isEmpty else { return }
-            var data = batch.map(\.data)
-            if isLeader {
-                newestMilliseconds = milliseconds()
-                for index in data.indices {
-                    ProposalEnvelope.stamp(&data[index], timeMilliseconds: newestMilliseconds)
-                }
-            }
+            if let stamp { newestMilliseconds = stamp }
             do {
-                try core.propose(data)
+                try core.propose(batch.map { $0.data })
             } catch {
                 // No leader after all, a transfer under way, or too much that is not committed: later.
                 proposals.release(batch)
@@ -313,7 +308,7 @@ final class RaftGroup {
         for entry in message.entries where entry.index > appliedIndex {
             invariant(entry.index == appliedIndex + 1, "entries are applied in order, each once")
             guard entry.index <= applyEnd else { return false }
-            let before = configuration
+            let before = observer == nil ? nil : configuration
             guard apply(entry, &output) else {
                 lookAhead(after: entry.index)
                 return false
@@ -327,7 +322,7 @@ final class RaftGroup {
             unstoredByteCount += UInt64(entry.data.count)
             turnByteCount += UInt64(entry.data.count)
             appliedDigest = AppliedDigest.extend(appliedDigest, with: entry)
-            if let observer, damage == nil {
+            if let observer, let before, damage == nil {
                 observer.applied(
                     AppliedObservation(
                         node: node, group: id, entry: entry, digest: appliedDigest,

@@ -289,9 +289,11 @@ public final class EventLoop: @unchecked Sendable {
     private func didPoll() {
         turnNumber += 1
         measureWait()
-        let actions = atTurnEnd
-        atTurnEnd.removeAll()
-        for action in actions { action() }
+        if !atTurnEnd.isEmpty {
+            let actions = atTurnEnd
+            atTurnEnd = []
+            for action in actions { action() }
+        }
         loopClock.runDue()
         runJobs()
         loopTurns.runRound()

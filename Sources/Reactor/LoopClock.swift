@@ -38,7 +38,8 @@ final class LoopClock: Clock {
         let timer = LoopTimer(clock: self, action: action)
         // Counted from this very moment: with the turn's cached time, which is older, it could fire early.
         let (deadline, isBeyondTime) = uv_hrtime().addingReportingOverflow(delay)
-        heap.insert(Entry(deadline: isBeyondTime ? .max : deadline, sequence: nextSequence, timer: timer))
+        heap.insert(
+            Entry(deadline: isBeyondTime ? .max : deadline, sequence: nextSequence, reference: .passRetained(timer)))
         nextSequence += 1
         return timer
     }
@@ -46,8 +47,8 @@ final class LoopClock: Clock {
     /// When the loop has to wake; nil when nothing is scheduled.
     func nextDeadline() -> Nanoseconds? {
         while let first = heap.min {
-            if first.timer.isScheduled { return first.deadline }
-            heap.removeMin()
+            if first.isScheduled { return first.deadline }
+            heap.removeMin().reference.release()
             cancelledCount -= 1
         }
         return nil
@@ -59,7 +60,7 @@ final class LoopClock: Clock {
         let time = now
         while let first = heap.min, first.deadline <= time {
             heap.removeMin()
-            if let action = first.timer.takeAction() {
+            if let action = first.reference.takeRetainedValue().takeAction() {
                 lag.observe(time - first.deadline)
                 action()
             } else {
@@ -69,9 +70,10 @@ final class LoopClock: Clock {
     }
 
     func removeAll() {
-        for entry in heap.unordered { _ = entry.timer.takeAction() }
-        heap = Heap()
-        cancelledCount = 0
+        let timers = heap.unordered.map { $0.reference.takeRetainedValue() }
+        // The release of an action may cancel or schedule other timers, so it comes last.
+        withExtendedLifetime(timers.map { $0.takeAction() }) { (heap, cancelledCount) = (Heap(), 0) }
+        if !heap.isEmpty { removeAll() }
     }
 
     /// From here to `endTurn` time is read at most once.
@@ -90,7 +92,12 @@ final class LoopClock: Clock {
     fileprivate func timerWasCancelled() {
         cancelledCount += 1
         if cancelledCount > 64, cancelledCount > heap.count / 2 {
-            heap = Heap(heap.unordered.filter(\.timer.isScheduled))
+            var scheduled: [Entry] = []
+            scheduled.reserveCapacity(heap.count)
+            for entry in heap.unordered {
+                if entry.isScheduled { scheduled.append(entry) } else { entry.reference.release() }
+            }
+            heap = Heap(scheduled)
             cancelledCount = 0
         }
     }
@@ -100,7 +107,10 @@ final class LoopClock: Clock {
     private struct Entry: Comparable {
         let deadline: Nanoseconds
         let sequence: UInt64
-        let timer: LoopTimer
+        /// Retained while the entry is in the heap, which compares and moves entries without counting references.
+        let reference: Unmanaged<LoopTimer>
+
+        var isScheduled: Bool { reference._withUnsafeGuaranteedRef { $0.isScheduled } }
 
         static func < (left: Entry, right: Entry) -> Bool {
             (left.deadline, left.sequence) < (right.deadline, right.sequence)

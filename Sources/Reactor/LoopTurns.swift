@@ -6,7 +6,7 @@ import RaftoralBase
 /// In a round each requested participant runs at most once, in the order of registration. A request for one
 /// that is still to come joins the round; any other waits for the next turn, with a poll in between.
 final class LoopTurns: Turns {
-    private var waiting: [Participant] = []
+    private var waiting = Heap<Participant>()
     private var round = Heap<Participant>()
     private var runningOrdinal: UInt64?
     private var nextOrdinal: UInt64 = 0
@@ -20,8 +20,7 @@ final class LoopTurns: Turns {
 
     func runRound() {
         guard !waiting.isEmpty else { return }
-        round = Heap(waiting)
-        waiting.removeAll(keepingCapacity: true)
+        swap(&round, &waiting)
         while let participant = round.popMin() {
             runningOrdinal = participant.ordinal
             participant.run()
@@ -29,13 +28,13 @@ final class LoopTurns: Turns {
         runningOrdinal = nil
     }
 
-    func removeAll() { waiting = [] }
+    func removeAll() { waiting = Heap() }
 
     private func add(_ participant: Participant) {
         if let runningOrdinal, participant.ordinal > runningOrdinal {
             round.insert(participant)
         } else {
-            waiting.append(participant)
+            waiting.insert(participant)
         }
     }
 

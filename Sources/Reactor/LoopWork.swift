@@ -10,7 +10,10 @@ final class LoopWork: Work {
         _ body: @escaping @Sendable () -> Output, completion: @escaping (Output) -> Void
     ) {
         let slot = OutputSlot<Output>()
-        WorkItem(loop: loop, body: { slot.output = body() }, completion: { slot.take().map(completion) }).start()
+        WorkItem(
+            loop: loop, body: { slot.output = body() },
+            completion: { if let output = slot.take() { completion(output) } }
+        ).start()
     }
 }
 
@@ -20,8 +23,7 @@ final class OutputSlot<Output: Sendable>: @unchecked Sendable {
     var output: Output?
 
     func take() -> Output? {
-        defer { output = nil }
-        return output
+        output.take()
     }
 }
 

@@ -294,6 +294,8 @@ public struct Environment {
     public var credentials: [(name: String, value: String)] = []
     /// Nil: the node calls no URL.
     package var httpClient: (any HTTPClient)?
+    /// Nil in simulations.
+    package var loadHints: (any LoadHints)?
 
     public init(
         clock: any Clock, turns: any Turns, work: any Work, network: any Network, disk: any Disk,

@@ -145,6 +145,7 @@ public final class Cluster {
         turns.cluster = self
         node.turn = turns.request
         node.onFailure = { [weak self] in self?.stop(because: $0) }
+        writes.hints = node.environment.loadHints
         writes.onWritten = { [weak self] in self?.didWrite($0) }
         writes.onFailed = { [node] in node.stop(because: .storage($0)) }
         writes.onTimed = { [weak disk] in disk?.recordWrite(took: $0) }

@@ -23,6 +23,8 @@ public final class EventLoop: @unchecked Sendable {
     private(set) var turnNumber: UInt64 = 0
     /// Closed at once by a listener, because too few descriptors are left.
     var refusedConnectionCount: UInt64 = 0
+    /// The connection whose handler is processing input at the moment.
+    var readingConnection: TCPConnection?
 
     private let wake: UnsafeMutablePointer<uv_poll_t>
     /// An eventfd. (libuv's own `uv_async_send` has the loop spin until the sending thread, which may have lost its core
@@ -143,6 +145,7 @@ public final class EventLoop: @unchecked Sendable {
             clock: clock, turns: turns, work: work, network: network, disk: disk, executor: self,
             stepExecutor: stepThreads, randomSeed: randomSeed)
         environment.secretWord = { UInt64.random(in: 0 ... .max) }
+        environment.loadHints = self
         return environment
     }
 
@@ -268,7 +271,7 @@ public final class EventLoop: @unchecked Sendable {
         let now = uv_hrtime()
         let start = idleSince ?? now
         idleSince = start
-        lookedAt = busyWait.yield(since: start, clock: uv_hrtime) ? now : nil
+        lookedAt = workThreads.allowsBusyWaiting(at: now) && busyWait.yield(since: start, clock: uv_hrtime) ? now : nil
         return lookedAt != nil
     }
 

@@ -30,6 +30,7 @@ final class TCPConnection: Connection, LoopResource {
     private var isReading = false
     private var isThrottled = false
     private var hasPeerEnded = false
+    private var pacer: ReadPacer?
     private var readTurn: UInt64 = 0
     private var readByteCountThisTurn = 0
 
@@ -132,12 +133,32 @@ final class TCPConnection: Connection, LoopResource {
         if count > 0 {
             throttle(after: count)
             guard phase == .open, let currentHandler else { return }
+            loop.readingConnection = self
             currentHandler.connectionDidRead(UnsafeRawBufferPointer(start: start, count: count))
+            loop.readingConnection = nil
+            pacer?.didRead(byteCount: count)
         } else if count == Int(UV_EOF.rawValue) {
             peerDidEnd()
         } else if count < 0 {
             fail(Int32(truncatingIfNeeded: count))
         }
+    }
+
+    /// Only the connections of workers need a pacer, so it is made on first use.
+    func makePacer() -> ReadPacer? {
+        var descriptor: Int32 = -1
+        if pacer == nil, phase == .open, uv_fileno(raftoral_uv_handle(tcp), &descriptor) == 0 {
+            pacer = ReadPacer(descriptor: descriptor, loop: loop) { [unowned self] in restartReading() }
+        }
+        return pacer
+    }
+
+    /// Makes the system look at the socket again. Before Linux 4.18, a lower low-water mark alone does not report waiting bytes.
+    private func restartReading() {
+        guard isReading else { return }
+        uv_read_stop(raftoral_uv_stream(tcp))
+        isReading = false
+        updateReading()
     }
 
     /// One fast sender must not hold the loop: what it sends beyond its share waits for the next turn.
@@ -189,6 +210,7 @@ final class TCPConnection: Connection, LoopResource {
 
     func write(_ bytes: UnsafeRawBufferPointer) {
         guard phase == .open, outputFailure == nil, let start = bytes.baseAddress, !bytes.isEmpty else { return }
+        pacer?.willWrite(byteCount: bytes.count)
         var sentByteCount = 0
         if bufferedByteCount == 0 {
             var buffer = uvBuffer(UnsafeMutableRawPointer(mutating: start), bytes.count)
@@ -311,6 +333,7 @@ final class TCPConnection: Connection, LoopResource {
         let isCut = bufferedByteCount > 0
         phase = .closed
         isReading = false
+        pacer.take()?.resume()
         waiting = OutgoingBytes()
         lingerTimer?.cancel()
         lingerTimer = nil

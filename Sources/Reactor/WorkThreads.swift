@@ -2,15 +2,17 @@ import RaftoralCUV
 import DequeModule
 import Glibc
 import RaftoralBase
+import Synchronization
 
 /// Threads for what would block a loop, each started when all before it are busy.
 ///
 /// An item goes to the thread that became idle last: what it will touch is still near, and the others sleep on.
 final class WorkThreads: @unchecked Sendable {
-    // Unchecked, because all state is under `lock`.
+    // Unchecked, because all state is under `lock` or atomic.
     private let lock = Lock()
     private let countMax: Int
     private let busyWaitMicrosecondsMax: UInt64
+    private let busyWaitResumesAt = Atomic<Nanoseconds>(0)
     private var waiting = Deque<Item>()
     private var threads: [WorkThread] = []
     private var idle: [WorkThread] = []
@@ -23,6 +25,10 @@ final class WorkThreads: @unchecked Sendable {
     }
 
     var count: Int { lock.withLock { threads.count } }
+
+    func suspendBusyWaiting(until end: Nanoseconds) { busyWaitResumesAt.store(end, ordering: .relaxed) }
+
+    func allowsBusyWaiting(at now: Nanoseconds) -> Bool { now >= busyWaitResumesAt.load(ordering: .relaxed) }
 
     /// Dropped after the end.
     func perform(_ item: @escaping Item) {
@@ -114,7 +120,9 @@ private final class WorkThread: @unchecked Sendable {
     func waitForWake(_ busyWait: inout BusyWait) {
         let start = uv_hrtime()
         defer { busyWait.didWait(for: uv_hrtime() - start) }
-        while busyWait.yield(since: start, clock: uv_hrtime) { if sem_trywait(semaphore) == 0 { return } }
+        while owner.allowsBusyWaiting(at: start), busyWait.yield(since: start, clock: uv_hrtime) {
+            if sem_trywait(semaphore) == 0 { return }
+        }
         _ = retrying { sem_wait(semaphore) }
     }
 

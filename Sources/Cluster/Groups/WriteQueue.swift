@@ -40,6 +40,8 @@ final class WriteQueue {
     /// How long a write took.
     var onTimed: (Nanoseconds) -> Void = { _ in }
 
+    var hints: (any LoadHints)?
+
     private var retry: (any ScheduledTimer)?
 
     /// - Parameters:
@@ -110,6 +112,7 @@ final class WriteQueue {
         for item in batch { Self.add(item, to: &records) }
         // Responses alone, which only had to wait for what was written before them.
         if records.isEmpty { return finish(batch) }
+        hints?.willWrite(entryCount: batch.reduce(0) { $0 + $1.message.entries.count })
         let start = clock.now
         log.append(records) { [self] result in
             switch result {

@@ -305,7 +305,7 @@ public final class EventLoop: @unchecked Sendable {
 
     /// Runs a bounded number: jobs that enqueue jobs must not keep the loop from polling.
     private func runJobs() {
-        var budget = limits.jobCountPerTurnMax
+        var budget = max(1, limits.jobCountPerTurnMax)
         while budget > 0, let job = jobs.popFirst() {
             run(job)
             budget -= 1

@@ -47,14 +47,9 @@ final class AuthorizationTests: XCTestCase {
     func test_theFilterSparesTheSessionTheToken() {
         let frame = { (fields: [(String, String)]) in RawPeer.frame(1, flags: 4, stream: 1, RawPeer.headerBlock(fields))
         }
-        var (filter, passed) = (AuthorizationFilter(), [UInt8]())
-        (RawPeer.preface + frame([("a", "1"), ("authorization", "2"), ("b", "3")])).withUnsafeBytes { bytes in
-            _ = filter.read(bytes) { part, _ in
-                passed += part
-                return 0
-            }
-        }
-        XCTAssertEqual(passed, RawPeer.preface + frame([("a", "1"), ("b", "3")]))
+        var filter = AuthorizationFilter()
+        let shortened = frame([("a", "1"), ("authorization", "2"), ("b", "3")]).withUnsafeBytes { filter.shorten($0) }
+        XCTAssertEqual(shortened?.frame, frame([("a", "1"), ("b", "3")]))
     }
 
     func test_undecidedCallsWaitWithinLimits() throws {

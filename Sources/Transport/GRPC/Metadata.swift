@@ -107,6 +107,7 @@ struct CapturedMetadata {
     /// The first field of this name, which is not among the bytes.
     var authorization: Authorization?
 
+    var fieldByteCount: Int { bytes.count }
     var byteCount: Int { bytes.count + (authorization?.text.utf8.count ?? 0) }
 
     mutating func append(name: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) {

@@ -14,6 +14,7 @@ struct RequestHeaders {
     private var authority = InlineArray<264, UInt8>(repeating: 0)
     private var authorityByteCount = 0
     private(set) var isGRPC = false
+    private(set) var hasContentLength = false
     private(set) var timeout = Timeout.none
     private(set) var encoding = MessageEncoding.identity
     /// The caller understands answers that are compressed by gzip.
@@ -37,8 +38,10 @@ struct RequestHeaders {
             withUnsafeMutableBytes(of: &authority) { $0.copyMemory(from: value) }
             authorityByteCount = value.count
         case 7 where name == ":scheme", 2 where name == "te", 10 where name == "user-agent",
-            14 where name == "content-length", 17 where name == "grpc-message-type":
+            17 where name == "grpc-message-type":
             break
+        case 14 where name == "content-length":
+            hasContentLength = true
         case 12 where name == "content-type":
             isGRPC = Self.isGRPC(contentType: value)
             if !isGRPC { metadata.append(name: name, value: value) }

@@ -55,6 +55,8 @@ final class RouteTable {
     /// Open addressing; a power of two, at most half full.
     private var slots: [Route?] = Array(repeating: nil, count: 16)
     private var count = 0
+    /// It changes whenever a path gets a route.
+    private(set) var version = 0
 
     /// A path that is there already gets the new route.
     func insert(_ route: Route) {
@@ -66,6 +68,7 @@ final class RouteTable {
         let index = index(of: route)
         if slots[index] == nil { count += 1 }
         slots[index] = route
+        version += 1
     }
 
     func removeAll() {

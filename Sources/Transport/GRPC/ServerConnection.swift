@@ -6,16 +6,9 @@ final class ServerConnection: HTTP2Connection {
     private enum Drain { case none, noticed, announced }
 
     private let server: GRPCServer
-    /// Behind a pointer, because every access to a struct within an object is checked for exclusivity while it lasts, and
-    /// each field of each request would pay for that.
-    private let headers: UnsafeMutablePointer<RequestHeaders>
+    let decoder: RequestDecoder
+    private var headers: UnsafeMutablePointer<RequestHeaders> { decoder.headers }
     private let headerListByteCountMax: Int
-    /// Nil if the server authorizes nobody.
-    private var filter: AuthorizationFilter?
-    /// What the filter has taken out of the frame that nghttp2 reads now.
-    private let filtered: UnsafeMutablePointer<Authorization?>
-    /// The last one that nghttp2 has decoded.
-    private var authorization: Authorization?
     private var drain = Drain.none
     /// It has carried a call of a client, as opposed to one of a node or an operator.
     private var isOfClient = false
@@ -29,50 +22,18 @@ final class ServerConnection: HTTP2Connection {
     init(_ transport: any Connection, server: GRPCServer) throws(HTTP2Failure) {
         self.server = server
         headerListByteCountMax = server.context.limits.headerListByteCountMax
-        headers = .allocate(capacity: 1)
-        headers.initialize(to: RequestHeaders())
-        filtered = .allocate(capacity: 1)
-        filtered.initialize(to: nil)
-        filter = server.authorize == nil ? nil : AuthorizationFilter()
+        decoder = RequestDecoder(server)
         try super.init(.server, transport: transport, context: server.context)
-    }
-
-    deinit {
-        headers.deinitialize(count: 1)
-        headers.deallocate()
-        filtered.deinitialize(count: 1)
-        filtered.deallocate()
     }
 
     // MARK: Requests
 
-    override func feedSession(_ bytes: UnsafeRawBufferPointer) -> Int {
-        let result = filter?.read(bytes) { part, authorization in
-            filtered.pointee = authorization
-            return super.feedSession(part)
-        }
-        return result ?? super.feedSession(bytes)
-    }
+    override func feedSession(_ bytes: UnsafeRawBufferPointer) -> Int { decoder.feed(bytes, to: self) }
 
-    override func beginHeaders(_ category: nghttp2_headers_category) {
-        headers.pointee = RequestHeaders()
-        if let authorization = filtered.pointee { headers.pointee.add(authorization) }
-    }
-
-    private func share(_ value: UnsafeRawBufferPointer) -> Authorization? {
-        guard headers.pointee.metadata.authorization == nil, value.count <= headerListByteCountMax else { return nil }
-        if authorization?.has(value) != true { authorization = Authorization(value, after: authorization) }
-        return authorization
-    }
+    override func beginHeaders(_ category: nghttp2_headers_category) { decoder.beginBlock() }
 
     override func receiveHeader(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
-        if name == ":path" {
-            headers.pointee.setPath(value, server.routes.find(value))
-        } else if name == "authorization", let shared = share(value) {
-            headers.pointee.add(shared)
-        } else {
-            headers.pointee.add(name, value, byteCountMax: headerListByteCountMax)
-        }
+        decoder.add(name, value)
     }
 
     override func endHeaders(
@@ -127,6 +88,7 @@ final class ServerConnection: HTTP2Connection {
             }
         }
         if route.policy.isCallerProbed { isCallerProbed = true }
+        decoder.isAccepted = true
         open(route, streamID, isEnd, undecided)
     }
 

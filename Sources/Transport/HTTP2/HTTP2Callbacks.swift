@@ -33,7 +33,7 @@ enum HTTP2Callbacks {
             guard let frame else { return 0 }
             return withConnection(pointer) { connection in
                 connection.headerBlockByteCount = 0
-                connection.beginHeaders(frame.pointee.headers.cat)
+                if !connection.skipsFields { connection.beginHeaders(frame.pointee.headers.cat) }
             }
         }
     }
@@ -42,6 +42,7 @@ enum HTTP2Callbacks {
         { _, _, name, nameCount, value, valueCount, _, pointer in
             var isBomb = false
             _ = withConnection(pointer) { connection in
+                if connection.skipsFields { return }
                 isBomb = !connection.admitHeader(byteCount: nameCount + valueCount + 32)
                 guard !isBomb else { return }
                 connection.receiveHeader(
@@ -184,8 +185,8 @@ extension HTTP2Connection {
                 countUnproductiveFrame()
             }
         case NGHTTP2_HEADERS.rawValue:
-            let stream = stream(streamID)
-            endHeaders(streamID, stream, frame.pointee.headers.cat, isEnd: isEnd)
+            let category = frame.pointee.headers.cat
+            endHeaders(streamID, category == NGHTTP2_HCAT_REQUEST ? nil : stream(streamID), category, isEnd: isEnd)
         case NGHTTP2_SETTINGS.rawValue:
             guard !isAck else { return }
             countUnproductiveFrame()

@@ -33,6 +33,8 @@ class HTTP2Connection: ConnectionHandler {
     final private var writtenByteCount = 0
     /// Of the header block that is arriving, as SETTINGS_MAX_HEADER_LIST_SIZE counts.
     final var headerBlockByteCount = 0
+    /// nghttp2 reads the substitute for a block of `KnownHeaders`.
+    final var skipsFields = false
     /// A frame has come to its end since the last look. Bytes alone are no progress: who sends one now and then never
     /// gets to the end of a frame, nor can it answer a PING within one.
     final var hasCompletedFrame = false

@@ -171,7 +171,10 @@ public class ServerCall: HTTP2Stream {
         }
         stopReceiving()
         countOutput()
-        if deadline != nil, outbox.byteCount == 0 { context.timers.remove(self) }
+        if deadline != nil, outbox.byteCount == 0 {
+            distantDeadline = nil
+            context.timers.remove(self)
+        }
         onCancel = nil
     }
 

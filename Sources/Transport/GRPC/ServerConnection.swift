@@ -123,7 +123,7 @@ final class ServerConnection: HTTP2Connection {
         add(call, id: streamID)
         charge(newCallByteCount, to: call)
         server.openCallCount += 1
-        if let deadline = call.deadline { context.timers.set(call, at: deadline) }
+        if let deadline = call.deadline { watch(call, until: deadline) }
         handler(call)
         if isEnd { call.endReceiving() }
     }
@@ -168,6 +168,45 @@ final class ServerConnection: HTTP2Connection {
         guard let call = stream as? ServerCall else { return flood.frameCost }
         return AbandonedCallCost(frameCost: flood.frameCost, limits: context.limits).cost(
             timeout: call.deadline.map { $0 - call.startTime }, lifetime: context.clock.now - call.startTime)
+    }
+
+    // MARK: The sweep
+
+    /// A call with a later deadline gets its timer only after this time, because most calls end before. A PING by which a Go client
+    /// measures bandwidth waits at most this long for its answer.
+    static let sweepMilliseconds: UInt64 = 1_000
+    private var sweepTimer: TimerAction?
+    private var bandwidthPing = BandwidthPing()
+
+    private func watch(_ call: ServerCall, until deadline: Nanoseconds) {
+        guard deadline - call.startTime > .milliseconds(Self.sweepMilliseconds) else {
+            return context.timers.set(call, at: deadline)
+        }
+        call.distantDeadline = deadline
+        if sweepTimer == nil { sweepLater() }
+    }
+
+    private func sweepLater() {
+        let timer = TimerAction { [self] in sweep() }
+        sweepTimer = timer
+        context.timers.set(timer, at: context.clock.now + .milliseconds(Self.sweepMilliseconds))
+    }
+
+    private func sweep() {
+        sweepTimer = nil
+        for stream in streams {
+            if let deadline = stream.distantDeadline.take() { context.timers.set(stream, at: deadline) }
+        }
+        if bandwidthPing.takeOwed() { sendPing(BandwidthPing.payload, NGHTTP2_FLAG_ACK) }
+    }
+
+    override func pingReceived(_ payload: UInt64) {
+        guard payload == BandwidthPing.payload, bandwidthPing.postpone() else { return super.pingReceived(payload) }
+        if sweepTimer == nil { sweepLater() }
+    }
+
+    override func didSendData(byteCount: Int) {
+        if bandwidthPing.didSend(byteCount: byteCount) { sendPing(BandwidthPing.payload, NGHTTP2_FLAG_ACK) }
     }
 
     // MARK: The end
@@ -228,7 +267,10 @@ final class ServerConnection: HTTP2Connection {
         isFarewellOwed = true
     }
 
-    override func closed(_ reason: String) { server.remove(self) }
+    override func closed(_ reason: String) {
+        if let timer = sweepTimer.take() { context.timers.remove(timer) }
+        server.remove(self)
+    }
 
     // MARK: Output that nobody takes
 

@@ -108,7 +108,10 @@ enum HTTP2Callbacks {
             guard let frame else { return 0 }
             switch nghttp2_frame_type(UInt32(frame.pointee.hd.type)) {
             case NGHTTP2_DATA:
-                return withConnection(pointer) { $0.flood.didSendPayload() }
+                return withConnection(pointer) { connection in
+                    connection.flood.didSendPayload()
+                    connection.didSendData(byteCount: frame.pointee.hd.length)
+                }
             case NGHTTP2_HEADERS:
                 let isRequest = frame.pointee.headers.cat == NGHTTP2_HCAT_REQUEST
                 return withConnection(pointer) { connection in
@@ -192,11 +195,12 @@ extension HTTP2Connection {
             countUnproductiveFrame()
             receiveSettings()
         case NGHTTP2_PING.rawValue:
-            guard isAck else { return endFlood(unless: flood.admitPing(at: context.clock.now)) }
-            pongReceived(
-                withUnsafeBytes(of: frame.pointee.ping.opaque_data) {
-                    UInt64(bigEndian: $0.loadUnaligned(as: UInt64.self))
-                })
+            let payload = withUnsafeBytes(of: frame.pointee.ping.opaque_data) {
+                UInt64(bigEndian: $0.loadUnaligned(as: UInt64.self))
+            }
+            if isAck { return pongReceived(payload) }
+            pingReceived(payload)
+            endFlood(unless: flood.admitPing(at: context.clock.now))
         case NGHTTP2_GOAWAY.rawValue:
             receiveGoaway(
                 lastStreamID: frame.pointee.goaway.last_stream_id,

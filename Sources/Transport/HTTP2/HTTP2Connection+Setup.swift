@@ -11,6 +11,7 @@ extension HTTP2Connection {
         // Credit is given by the streams, when their handlers have taken what came.
         nghttp2_option_set_no_auto_window_update(option, 1)
         nghttp2_option_set_no_closed_streams(option, 1)
+        nghttp2_option_set_no_auto_ping_ack(option, 1)
         // `FloodGuard` counts resets by our own clock.
         nghttp2_option_set_stream_reset_rate_limit(option, .max, .max)
 

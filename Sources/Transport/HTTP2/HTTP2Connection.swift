@@ -85,6 +85,8 @@ class HTTP2Connection: ConnectionHandler {
     func receiveGoaway(lastStreamID: Int32, error: HTTP2ErrorCode, debugData: UnsafeRawBufferPointer) {}
     /// HEADERS that were submitted cannot be sent.
     func headersNotSent(_ streamID: Int32, error: Int32) {}
+    func pingReceived(_ payload: UInt64) { sendPing(payload, NGHTTP2_FLAG_ACK) }
+    func didSendData(byteCount: Int) {}
     func pongReceived(_ payload: UInt64) {}
     /// What RST_STREAM of the peer takes of its budget. Nil: the stream never was a call.
     func resetCost(_ stream: HTTP2Stream?) -> Nanoseconds { flood.frameCost }
@@ -154,7 +156,7 @@ class HTTP2Connection: ConnectionHandler {
             hasCompletedFrame = false
             keepalive.progressTime = context.clock.now
         }
-        if result < 0, failure == nil { recordReceiveError(nghttp2_error(Int32(result))) }
+        if result < 0 { recordReceiveError(nghttp2_error(Int32(result))) }
         if let failure { return abort(failure) }
         if unsentRefusalCount >= context.limits.unsentRefusalCountMax { setReadingPaused(true) }
         flushLater()
@@ -165,7 +167,8 @@ class HTTP2Connection: ConnectionHandler {
         nghttp2_session_mem_recv(session, bytes.baseAddress?.assumingMemoryBound(to: UInt8.self), bytes.count)
     }
 
-    private final func recordReceiveError(_ error: nghttp2_error) {
+    final func recordReceiveError(_ error: nghttp2_error) {
+        guard failure == nil else { return }
         failure = String(cString: nghttp2_strerror(error.rawValue))
         switch error {
         // nghttp2 counts these itself: what it would have to acknowledge, and the parts of a header block.

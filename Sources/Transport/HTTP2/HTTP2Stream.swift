@@ -24,7 +24,9 @@ public class HTTP2Stream {
     final var streamID: Int32 = 0
     /// The place in the connection's table; the connection's alone to write.
     final var slot = -1
-    var timerIndex = -1
+    final var timerIndex = -1
+    /// The deadline for which the connection's next sweep sets a timer.
+    final var distantDeadline: Nanoseconds?
     /// What the connection and the context count as the memory of this call.
     final var chargedByteCount = 0
 
@@ -169,7 +171,7 @@ public class HTTP2Stream {
     }
 
     /// Call after `outbox` has changed.
-    final func countOutput() { _ = withConnection(countOutput) }
+    final func countOutput() { _ = withConnection { countOutput($0) } }
 
     @inline(__always)
     private final func countOutput(_ connection: HTTP2Connection) {

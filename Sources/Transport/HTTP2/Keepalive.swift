@@ -88,11 +88,11 @@ extension HTTP2Connection: TimerQueueMember {
     static var drainPayload: UInt64 { 1 }
     static var idlePayload: UInt64 { 2 }
 
-    func sendPing(_ payload: UInt64) {
-        withUnsafeBytes(of: payload.bigEndian) { bytes in
-            _ = nghttp2_submit_ping(
-                session, UInt8(NGHTTP2_FLAG_NONE.rawValue), bytes.baseAddress?.assumingMemoryBound(to: UInt8.self))
+    func sendPing(_ payload: UInt64, _ flag: nghttp2_flag = NGHTTP2_FLAG_NONE) {
+        let result = withUnsafeBytes(of: payload.bigEndian) { bytes in
+            nghttp2_submit_ping(session, UInt8(flag.rawValue), bytes.baseAddress?.assumingMemoryBound(to: UInt8.self))
         }
+        if result == NGHTTP2_ERR_FLOODED.rawValue { recordReceiveError(NGHTTP2_ERR_FLOODED) }
         flushLater()
     }
 

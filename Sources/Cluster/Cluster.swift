@@ -109,7 +109,7 @@ public final class Cluster {
         router = Router(server: server, group: localGroup, environment: node.environment, limits: node.limits)
         (localGroup.fence, localGroup.admission) = (fence, router.admission)
         router.answers.lease = fence
-        node.problems.add("archive") { [weak fence] in fence?.problem.map { [$0] } ?? [] }
+        fence.reportProblems()
     }
 
     // MARK: - For the wiring

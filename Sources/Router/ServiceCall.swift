@@ -50,7 +50,9 @@ extension ServiceCall {
     package var supportedFeatures: String { "" }
     package var clientName: String { "" }
     package func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool { false }
-    package func supports(_ feature: Substring) -> Bool { supportedFeatures.split(separator: ",").contains(feature) }
+    package func supports(_ feature: Substring) -> Bool {
+        supportedFeatures.utf8.split(separator: UInt8(ascii: ",")).contains { $0.elementsEqual(feature.utf8) }
+    }
     package func fail(_ status: GRPCStatus, details: StatusDetails?) { fail(status) }
 }
 

@@ -21,6 +21,7 @@ package final class Fence: Lease {
     private var stoppedAt: Nanoseconds?
     private var archivedIndex: LogIndex = 0
     private let startedAt: Nanoseconds
+    private let hasArchive: Bool
     private var wasHeld = false
     private var lossCount: UInt64 = 0
 
@@ -29,7 +30,15 @@ package final class Fence: Lease {
         attempts = AttemptGate(node)
         renewals = LeaseRenewals(boundMilliseconds: node.configuration.archive?.lagMillisecondsMax)
         startedAt = node.clock.now
+        hasArchive = node.configuration.archive != nil
         follow()
+    }
+
+    private lazy var weakTarget = WeakTarget(self)
+
+    /// Adds the lack of a lease to the node's problems.
+    func reportProblems() {
+        node.problems.add("archive") { [weak weakTarget] in weakTarget?.object.problem.map { [$0] } ?? [] }
     }
 
     var state: FenceState { group.machine.fence }
@@ -88,7 +97,7 @@ package final class Fence: Lease {
     var mayServe: Bool { !isStopped && isHeld }
 
     package var isStopped: Bool { stoppedAt != nil }
-    package var isInForce: Bool { !hasCaughtUp || node.configuration.archive != nil || !state.isEmpty }
+    package var isInForce: Bool { !hasCaughtUp || hasArchive || !state.isEmpty }
 
     /// The cluster has stopped, and the answers to the commands before the stop have had their time to leave.
     var isClosed: Bool {

@@ -6,6 +6,10 @@ enum GRPCHeaders {
         (":status", "200"), ("content-type", "application/grpc"), ("grpc-accept-encoding", MessageEncoding.accepted),
     ])
     static let gzip = StaticHeaderFields([("grpc-encoding", MessageEncoding.gzipName)])
+    static let gzipResponse = StaticHeaderFields([
+        (":status", "200"), ("content-type", "application/grpc"), ("grpc-accept-encoding", MessageEncoding.accepted),
+        ("grpc-encoding", MessageEncoding.gzipName),
+    ])
     static let request = StaticHeaderFields([
         ("te", "trailers"), ("content-type", "application/grpc"), ("user-agent", "raftoral"),
         ("grpc-accept-encoding", MessageEncoding.accepted),

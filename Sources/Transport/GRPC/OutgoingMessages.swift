@@ -71,9 +71,9 @@ struct OutgoingMessages {
             missing -= step
         }
         if byteCount == 0 {
-            first.removeAll(keepingCapacity: first.capacity <= Self.gatheredByteCountMax)
-            rest.removeAll()
-            offset = 0
+            // A small buffer stays for the next message, which empties it.
+            if first.capacity > Self.gatheredByteCountMax { (first, offset) = ([], 0) }
+            if !rest.isEmpty { rest.removeAll() }
         }
     }
 

@@ -84,13 +84,12 @@ public class ServerCall: HTTP2Stream {
         return withConnection { connection in
             var provider = dataProvider()
             isAnswerEncoded = acceptsGzip && isCompressing
-            if responseMetadata.isEmpty, !isAnswerEncoded {
-                let fields = GRPCHeaders.response
-                nghttp2_submit_response(connection.session, streamID, fields.start, fields.count, &provider)
+            let usual = isAnswerEncoded ? GRPCHeaders.gzipResponse : GRPCHeaders.response
+            if responseMetadata.isEmpty {
+                nghttp2_submit_response(connection.session, streamID, usual.start, usual.count, &provider)
             } else {
                 var fields = HeaderFields()
-                fields.add(GRPCHeaders.response)
-                if isAnswerEncoded { fields.add(GRPCHeaders.gzip) }
+                fields.add(usual)
                 fields.add(responseMetadata)
                 fields.withFields { _ = nghttp2_submit_response(connection.session, streamID, $0, $1, &provider) }
             }

@@ -148,12 +148,12 @@ public struct WireLimits: Sendable {
     /// Memory of ended streams and frames that one server or channel keeps for reuse.
     public var keptSessionByteCountMax = 4 << 20
     /// What decompression of messages may read and write in one turn of one server or channel. What is over it waits
-    /// for the next turn.
+    /// for the next turn. Small messages may take as much again.
     public var inflatedByteCountPerTurnMax = 256 << 10
     /// The smallest answer that is compressed for a caller that compresses.
     public var compressedByteCountMin = 1 << 10
     /// Answers that one server compresses in one turn. It sends further ones uncompressed.
-    public var compressedByteCountPerTurnMax = 1 << 20
+    public var compressedByteCountPerTurnMax = 256 << 10
     /// Frames that achieve nothing, such as RST_STREAM, which a connection may send or provoke at once.
     public var unproductiveFrameBurstMax: UInt64 = 4096
     /// The rate of such frames that a connection may keep up.

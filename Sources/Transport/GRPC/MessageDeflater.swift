@@ -4,12 +4,10 @@ import RaftoralCZlib
 package final class MessageDeflater {
     private let stream: UnsafeMutablePointer<z_stream>
     private var isReady = false
-    private let byteCountPerTurnMax: Int
-    private var turn: UInt64 = 0
-    private var leftByteCount = 0
+    private var budget: TurnBudget
 
     package init(byteCountPerTurnMax: Int) {
-        self.byteCountPerTurnMax = byteCountPerTurnMax
+        budget = TurnBudget(byteCountPerTurnMax)
         stream = .allocate(capacity: 1)
         stream.initialize(to: z_stream())
     }
@@ -20,15 +18,7 @@ package final class MessageDeflater {
     }
 
     /// Whether so much may still be compressed in this turn; if so it counts as done.
-    func admit(_ byteCount: Int, turn: UInt64) -> Bool {
-        if turn != self.turn {
-            self.turn = turn
-            leftByteCount = byteCountPerTurnMax
-        }
-        guard byteCount <= leftByteCount else { return false }
-        leftByteCount -= byteCount
-        return true
-    }
+    func admit(_ byteCount: Int, turn: UInt64) -> Bool { budget.take(byteCount, turn: turn) }
 
     /// Nil when there is no memory for it.
     package func deflate(_ bytes: UnsafeRawBufferPointer) -> [UInt8]? {

@@ -29,6 +29,7 @@ final class MessageInflater {
 
     private unowned let context: HTTP2Context
     private let stream: UnsafeMutablePointer<z_stream>
+    private let small: SmallInflater
     private var isReady = false
     private var scratch = [UInt8](repeating: 0, count: stepByteCount)
     private var queue: Deque<Ticket> = []
@@ -43,6 +44,7 @@ final class MessageInflater {
 
     init(context: HTTP2Context) {
         self.context = context
+        small = SmallInflater(byteCountPerTurnMax: context.limits.inflatedByteCountPerTurnMax)
         stream = .allocate(capacity: 1)
         stream.initialize(to: z_stream())
     }
@@ -57,6 +59,11 @@ final class MessageInflater {
 
     /// Begins with the compressed message at the front of the call's reader.
     func inflate(for call: HTTP2Stream) -> (outcome: Outcome, ticket: Ticket?) {
+        let byteCountMax = call.reader.messageByteCountMax
+        let message = call.reader.withCompressedMessage {
+            small.inflate($0, byteCountMax: byteCountMax, turn: call.context.turnNumber)
+        }
+        if let message { return (.done(message), nil) }
         refill()
         if queue.isEmpty {
             guard begin() else { return (.failed(.noMemory), nil) }

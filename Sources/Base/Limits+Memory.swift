@@ -11,6 +11,7 @@ extension Limits {
         state.cacheByteCount = scaled(defaults.state.cacheByteCount)
         node.queuedTaskCountMax = scaled(defaults.node.queuedTaskCountMax)
         guard memoryByteCount < Self.memoryByteCountDefault else { return }
+        wire.largeRequestByteCountMax = max(4 << 20, scaled(defaults.wire.largeRequestByteCountMax))
         node.keptByteCount = UInt64(scaled(Int(defaults.node.keptByteCount)))
         node.imageHeldByteCountMax = node.keptByteCount
         node.storeByteCount = max(4 << 20, UInt64(scaled(Int(defaults.node.storeByteCount))))

@@ -78,6 +78,8 @@ extension Limits {
         try check(
             wire.reservedCallByteCount >= wire.headerListByteCountMax + WireLimits.callOverheadByteCount,
             "wire.reservedCallByteCount ≥ wire.headerListByteCountMax + 2 KiB")
+        try check(wire.unreadAnswerByteCountMax > 0, "wire.unreadAnswerByteCountMax > 0")
+        try check(wire.bulkByteCountPerTurnMax > 0, "wire.bulkByteCountPerTurnMax > 0")
         try check(wire.inflatedByteCountPerTurnMax > 0, "wire.inflatedByteCountPerTurnMax > 0")
         try check(
             wire.reconnectBackoffMillisecondsMin > 0

@@ -105,13 +105,20 @@ public struct WireLimits: Sendable {
     public var reservedCallByteCount = 256 << 10
     /// What an open call counts for, beside its headers and its request.
     public static let callOverheadByteCount = 2 << 10
-    /// Refused calls after which a connection reads no more until their answers are written.
+    /// New calls after which a connection reads no more in this turn, so that their refusals or answers are written first.
     public var unsentRefusalCountMax = 1024
     /// Connections of one server, if file descriptors allow. Then a new one replaces one without calls.
     public var connectionCountMax = 16_384
     /// Connections looked at to find one without calls.
     public var idleSearchCountMax = 256
-    /// The flow-control window of a stream.
+    /// The large requests of clients that one server receives and handles at a time. Those of workers may take as much again.
+    /// Flow control keeps further ones at their senders.
+    public var largeRequestByteCountMax = 16 << 20
+    /// Unsent output of a connection from which its reads wait, instead of adding their answers.
+    public var unreadAnswerByteCountMax = 4 << 20
+    /// What one server handles of large messages in one turn. It applies to each of reading, decoding, answering reads, and writing.
+    public var bulkByteCountPerTurnMax = 2 << 20
+    /// The flow-control window of a stream. That of a unary request is 64 KiB until the server has room for the request.
     public var streamWindowByteCount: Int32 = 1 << 20
     /// The flow-control window of a connection.
     public var connectionWindowByteCount: Int32 = 8 << 20

@@ -88,6 +88,8 @@ private final class GuardedCall: WrappingCall {
         (wrapped, self.gate, self.acknowledges, self.abandon) = (call, gate, acknowledges, abandon)
     }
 
+    func postpones(answerByteCount: Int) -> Bool { wrapped.postpones(answerByteCount: answerByteCount) }
+
     func respond(_ bytes: [UInt8]) {
         // Whoever answers a call that is cancelled already has taken care of its task.
         guard takeAnswer(), !wrapped.isCancelled else { return }

@@ -195,7 +195,7 @@ package final class Router {
         if access != nil, let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
             return call.fail(refusal)
         }
-        if route.countsForQuota, !admission.tenants.charge(call, to: request.namespaceName) { return }
+        if route.countsForQuota, !call.isRepeated, !admission.tenants.charge(call, to: request.namespaceName) { return }
         let call = guarded(call, route)
         guard let timeout = route.timeoutMilliseconds, call.deadline == nil else {
             return dispatch(call, request, route, byteCount: byteCount)
@@ -245,6 +245,7 @@ package final class Router {
             }
             policy.dismissal = methods[path]?.whenUnready ?? .stays
             policy.isRecorded = methods[path].flatMap { auditor?.watches($0) } ?? false
+            policy.isRepeatable = methods[path]?.isRepeatable ?? false
             policy.isCallerProbed = path == ForwardedCall.methodPath
             switch methods[path]?.size ?? .normal {
             case .normal: break

@@ -32,6 +32,11 @@ package protocol ServiceCall: AnyObject {
     var obstacleToWaiting: GRPCStatus? { get }
     /// A shortcut for the check of the role. If it returns false, `origin` decides.
     func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool
+    /// A read may ask this before it builds a large answer. If it returns true, the handler forgets the call, and gets it again when
+    /// there is room.
+    func postpones(answerByteCount: Int) -> Bool
+    /// The call was postponed, and has already counted for its quota.
+    var isRepeated: Bool { get }
     func respond(_ bytes: [UInt8])
     func fail(_ status: GRPCStatus)
     /// Without `details`, a caller of Temporal's API gets those that are usual for the status.
@@ -49,6 +54,8 @@ extension ServiceCall {
     package var obstacleToWaiting: GRPCStatus? { nil }
     package var supportedFeatures: String { "" }
     package var clientName: String { "" }
+    package var isRepeated: Bool { false }
+    package func postpones(answerByteCount: Int) -> Bool { false }
     package func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool { false }
     package func supports(_ feature: Substring) -> Bool {
         supportedFeatures.utf8.split(separator: UInt8(ascii: ",")).contains { $0.elementsEqual(feature.utf8) }

@@ -38,6 +38,12 @@ extension Method {
         return loadKind?.isRefusable == true && !free.contains { [name] in name.hasPrefix($0) }
     }
 
+    /// A read that this node answers by itself, and that has no effect.
+    var isRepeatable: Bool {
+        (role == .reader || role == .readerOrWorker) && node == .any
+            && ["Get", "List", "Describe", "Search", "Export", "Poll"].contains { [name] in name.hasPrefix($0) }
+    }
+
     private static let starts: Set<Substring> = [
         "StartWorkflow", "StartWorkflowExecution", "SignalWithStartWorkflowExecution", "ExecuteMultiOperation",
         "StartActivityExecution", "StartNexusOperationExecution",

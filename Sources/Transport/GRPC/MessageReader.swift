@@ -45,6 +45,13 @@ struct MessageReader {
 
     var bufferedByteCount: Int { buffer.count - offset }
 
+    /// What the prefix of the unfinished message says, once that has arrived.
+    var announced: (byteCount: Int, isCompressed: Bool)? {
+        guard bufferedByteCount >= Self.prefixByteCount, compressedByteCount == 0 else { return nil }
+        let length = buffer.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: offset + 1, as: UInt32.self) }
+        return (Self.prefixByteCount + Int(UInt32(bigEndian: length)), buffer[offset] == Self.compressedFlag)
+    }
+
     /// Keeps `chunk` for later, without looking at it.
     mutating func keep(_ chunk: UnsafeRawBufferPointer) {
         if !hasFailed { buffer.append(contentsOf: chunk) }

@@ -21,6 +21,8 @@ package struct RoutePolicy {
     package var isCallerProbed = false
     /// Each call gets a `CallRecord`. Otherwise only those get one that are refused for their headers.
     package var isRecorded = false
+    /// The handler changes nothing, so it may run again instead of keeping an answer in memory (`UnreadAnswers`).
+    package var isRepeatable = false
 
     package init() {}
 }

@@ -11,6 +11,8 @@ public class ServerCall: HTTP2Stream {
     final private(set) var answer = ServerAnswer.nothing
     final private var status = GRPCStatus.ok
     final let startTime: Nanoseconds
+    /// Of a unary call with a large request or answer.
+    final var reservation: Reservation?
 
     /// When the caller stops waiting, by the server's clock.
     public final let deadline: Nanoseconds?
@@ -168,6 +170,7 @@ public class ServerCall: HTTP2Stream {
         case .trailers: end(with: .trailers)
         case .ignore: break
         }
+        if reservation != nil { reservation.take()?.end() }
         stopReceiving()
         countOutput()
         if deadline != nil, outbox.byteCount == 0 {

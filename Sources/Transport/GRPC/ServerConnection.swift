@@ -44,6 +44,7 @@ final class ServerConnection: HTTP2Connection {
             if isEnd { stream?.endReceiving() }
             return
         }
+        newCallCount += 1
         guard headers.pointee.byteCount <= headerListByteCountMax else {
             return refuse(
                 streamID, isEnd,
@@ -53,6 +54,10 @@ final class ServerConnection: HTTP2Connection {
         guard hasRoomForCall(byteCount: newCallByteCount) else {
             context.counters.excessCallCount += 1
             return fail(streamID, isEnd, tooManyCalls)
+        }
+        if unread.refusesCalls {
+            context.counters.unreadOutputCount += 1
+            return fail(streamID, isEnd, UnreadAnswers.refusal)
         }
         if !headers.pointee.isGRPC, headers.pointee.route == nil, let handler = server.serveHTTP {
             return beginExchange(streamID, isEnd, handler)
@@ -108,7 +113,10 @@ final class ServerConnection: HTTP2Connection {
 
     private func open(_ route: Route, _ streamID: Int32, _ isEnd: Bool, _ undecided: UndecidedCalls?) {
         if case .streaming(let handler) = route.kind {
-            begin(ServerStream(headers, route: route, connection: self), streamID, isEnd, handler)
+            begin(ServerStream(headers, route: route, connection: self), streamID, isEnd) {
+                $0.openFullWindow()
+                handler($0)
+            }
         } else {
             begin(UnaryCall(headers, route: route, connection: self), streamID, isEnd) {
                 if let undecided { $0.undecided = undecided }
@@ -144,7 +152,6 @@ final class ServerConnection: HTTP2Connection {
 
     private func fail(_ streamID: Int32, _ isEnd: Bool, _ status: GRPCStatus) {
         if let route = headers.pointee.route { server.makeRecord?(caller(of: route))?.end(status.code) }
-        unsentRefusalCount += 1
         GRPCHeaders.submit(
             trailersOnly: GRPCHeaders.trailersOnly(status, Metadata(), Metadata()), to: self, streamID,
             isPeerDone: isEnd)
@@ -206,6 +213,7 @@ final class ServerConnection: HTTP2Connection {
     }
 
     override func didSendData(byteCount: Int) {
+        unread.didSendData()
         if bandwidthPing.didSend(byteCount: byteCount) { sendPing(BandwidthPing.payload, NGHTTP2_FLAG_ACK) }
     }
 
@@ -269,6 +277,7 @@ final class ServerConnection: HTTP2Connection {
 
     override func closed(_ reason: String) {
         if let timer = sweepTimer.take() { context.timers.remove(timer) }
+        for queue in [context.clientRequests, context.workerRequests, context.repeatedReads] { queue.remove(self) }
         server.remove(self)
     }
 

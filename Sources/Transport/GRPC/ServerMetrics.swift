@@ -23,6 +23,8 @@ struct WireCounters {
     var stalledConnectionCount: UInt64 = 0
     /// Calls that failed because too much waited to be taken by their caller, or by all.
     var unreadOutputCount: UInt64 = 0
+    /// Reads that had to run again, because there was no room for their answers.
+    var postponedReadCount: UInt64 = 0
     /// Requests that no handler saw: unknown path, no gRPC, malformed.
     var refusedRequestCount: UInt64 = 0
     /// Requests over HTTP with a `Host` or an `Origin` that is not the node's.
@@ -81,6 +83,9 @@ extension GRPCServer {
         exposition.counter(
             "raftoral_wire_excess_calls_total", "Calls refused because the open ones hold too much memory.",
             context.counters.excessCallCount)
+        exposition.counter(
+            "raftoral_wire_postponed_reads_total", "Reads that waited for room for their responses.",
+            context.counters.postponedReadCount)
     }
 
     private func collectConnections(into exposition: inout Exposition) {

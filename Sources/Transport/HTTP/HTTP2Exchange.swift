@@ -21,6 +21,7 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
     func startBody() {
         isBodyWanted = true
         if isPeerDone { return receiveEnd() }
+        openFullWindow()
         context.timers.set(self, at: context.clock.now + .milliseconds(HTTPExchange.bodyMillisecondsMax))
     }
 

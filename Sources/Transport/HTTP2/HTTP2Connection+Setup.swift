@@ -35,10 +35,11 @@ extension HTTP2Connection {
 
     func submitSettings(_ role: Role) throws(HTTP2Failure) {
         let limits = context.limits
+        let firstWindow = min(limits.streamWindowByteCount, Int32(LargeMessageQueue.smallRequestByteCountMax))
         var settings = [
             nghttp2_settings_entry(
                 settings_id: Int32(NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE.rawValue),
-                value: UInt32(limits.streamWindowByteCount)),
+                value: UInt32(role == .server ? firstWindow : limits.streamWindowByteCount)),
             nghttp2_settings_entry(
                 settings_id: Int32(NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE.rawValue),
                 value: UInt32(limits.headerListByteCountMax)),

@@ -26,8 +26,9 @@ class HTTP2Connection: ConnectionHandler {
     final var outboundByteCount = 0
     /// As `HTTP2Context.callByteCount`, of this connection.
     final var callByteCount = 0
-    /// Calls that were refused since the last flush. Each holds a stream of nghttp2 until then.
-    final var unsentRefusalCount = 0
+    /// Calls that have begun since the last flush. Even a refused one holds a stream of nghttp2 until then.
+    final var newCallCount = 0
+    final let unread = UnreadAnswers()
     /// Written and not taken by the system at the last look; exact when it is 0.
     final private(set) var unsentByteCount = 0
     final private var writtenByteCount = 0
@@ -102,6 +103,7 @@ class HTTP2Connection: ConnectionHandler {
         stream.connection = self
         stream.streamID = id
         stream.slot = streams.count
+        stream.frameCountAtStart = unread.frameCount
         streams.append(stream)
         nghttp2_session_set_stream_user_data(session, id, Unmanaged.passUnretained(stream).toOpaque())
     }
@@ -158,7 +160,8 @@ class HTTP2Connection: ConnectionHandler {
         }
         if result < 0 { recordReceiveError(nghttp2_error(Int32(result))) }
         if let failure { return abort(failure) }
-        if unsentRefusalCount >= context.limits.unsentRefusalCountMax { setReadingPaused(true) }
+        let isWithinBudget = context.budgets.reading.take(bytes.count, turn: context.turnNumber)
+        if !isWithinBudget || newCallCount >= context.limits.unsentRefusalCountMax { setReadingPaused(true) }
         flushLater()
     }
 
@@ -240,7 +243,7 @@ class HTTP2Connection: ConnectionHandler {
     final func flush() {
         isWaitingForFlush = false
         guard phase == .handshaking || phase == .open else { return }
-        unsentRefusalCount = 0
+        newCallCount = 0
         let output = context.output
         var isEverythingSent = fill(output)
         if isEverythingSent, resetAnswered() { isEverythingSent = fill(output) }
@@ -259,6 +262,7 @@ class HTTP2Connection: ConnectionHandler {
             setReadingPaused(isBlocked)
             // The system took it all at once: nobody will tell that there is room.
             if !isEverythingSent, !isBlocked { flushLater() }
+            unread.didFlush(self)
         }
     }
 
@@ -298,7 +302,7 @@ class HTTP2Connection: ConnectionHandler {
         transport.isReadingPaused = isPaused
     }
 
-    /// False when the transport's watermark came before the end.
+    /// False when the transport's watermark, or the limit of the turn, came before the end.
     private final func fill(_ output: OutputBuffer) -> Bool {
         let watermark = context.limits.outputHighWatermarkByteCount
         if unsentByteCount > 0 { countUnsent() }
@@ -313,7 +317,9 @@ class HTTP2Connection: ConnectionHandler {
             if count < 0, failure == nil { failure = String(cString: nghttp2_strerror(Int32(count))) }
             if count > 0, let bytes { output.append(bytes, count) }
             if output.isFull {
+                let isWithinBudget = context.budgets.writing.take(output.count, turn: context.turnNumber)
                 write(output)
+                if !isWithinBudget { return false }
             } else if count <= 0 {
                 break
             }

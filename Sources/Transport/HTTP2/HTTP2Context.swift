@@ -22,6 +22,11 @@ final class HTTP2Context {
 
     private(set) lazy var inflater = MessageInflater(context: self)
     private(set) lazy var deflater = MessageDeflater(byteCountPerTurnMax: limits.compressedByteCountPerTurnMax)
+    private(set) lazy var clientRequests = LargeMessageQueue(self, byteCountMax: limits.largeRequestByteCountMax)
+    /// Apart, so that a flood of starts does not make tasks time out.
+    private(set) lazy var workerRequests = LargeMessageQueue(self, byteCountMax: limits.largeRequestByteCountMax)
+    private(set) lazy var repeatedReads = LargeMessageQueue(self, byteCountMax: limits.unreadAnswerByteCountMax)
+    var budgets: (reading: TurnBudget, decoding: TurnBudget, answering: TurnBudget, writing: TurnBudget)
     /// Of the turn that is under way, from 1: what happens before its end belongs to it.
     private(set) var turnNumber: UInt64 = 1
 
@@ -32,6 +37,8 @@ final class HTTP2Context {
     init(clock: any Clock, turns: any Turns, limits: WireLimits) {
         self.clock = clock
         self.limits = limits
+        let budget = TurnBudget(limits.bulkByteCountPerTurnMax)
+        budgets = (budget, budget, budget, budget)
         timers = TimerQueue(clock: clock)
         memory = SessionMemory(keptByteCountMax: limits.keptSessionByteCountMax)
         // Not weak: an object that is referred to weakly takes twice as long to be counted, and every call counts this one.

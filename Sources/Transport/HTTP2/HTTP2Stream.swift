@@ -24,6 +24,8 @@ public class HTTP2Stream {
     final var streamID: Int32 = 0
     /// The place in the connection's table; the connection's alone to write.
     final var slot = -1
+    /// `UnreadAnswers.frameCount` when the stream began.
+    final var frameCountAtStart = 0
     final var timerIndex = -1
     /// The deadline for which the connection's next sweep sets a timer.
     final var distantDeadline: Nanoseconds?
@@ -39,6 +41,8 @@ public class HTTP2Stream {
     final var wasRequestSent = false
     /// The peer sends no more frames: the stream needs no window.
     final var isLastFrame = false
+    /// The stream gets no credit, so the peer keeps the rest of its message. The connection gets its credit as usual.
+    final var isCreditWithheld = false
     /// The peer has ended its side.
     final var isPeerDone = false {
         didSet { isLastFrame = isPeerDone }
@@ -114,6 +118,7 @@ public class HTTP2Stream {
 
     final func end(with ending: Ending) {
         self.ending = ending
+        _ = withConnection { $0.unread.didAnswer(byteCount: outbox.byteCount, frameCountAtStart: frameCountAtStart) }
         feed()
     }
 
@@ -213,6 +218,20 @@ public class HTTP2Stream {
 
     // MARK: Receiving
 
+    /// Lets the client send so many further bytes.
+    final func widenWindow(by byteCount: Int) {
+        isCreditWithheld = false
+        guard byteCount > 0, !isLastFrame, let connection else { return }
+        nghttp2_submit_window_update(
+            connection.session, UInt8(NGHTTP2_FLAG_NONE.rawValue), streamID, Int32(clamping: byteCount))
+        connection.flushLater()
+    }
+
+    /// A server's streams begin with the window of a small request.
+    final func openFullWindow() {
+        widenWindow(by: Int(context.limits.streamWindowByteCount) - LargeMessageQueue.smallRequestByteCountMax)
+    }
+
     final func endReceiving() {
         isPeerDone = true
         receiveEnd()
@@ -287,7 +306,9 @@ public class HTTP2Stream {
             let owed = uncreditedByteCount + received
             if owed > 0 {
                 let held = isPaused ? min(owed, buffered) : 0
-                connection.settle(streamID, received: received, held: held - uncreditedByteCount, isEnded: isLastFrame)
+                connection.settle(
+                    streamID, received: received, held: held - uncreditedByteCount,
+                    isEnded: isLastFrame || isCreditWithheld)
                 uncreditedByteCount = held
             }
             return growth <= 0 || hasCapacity(connection)

@@ -1,0 +1,110 @@
+import DequeModule
+import RaftoralBase
+
+/// A call's claim to memory for a large request or answer.
+///
+/// `waiting` → `granted` → `ended`, or `waiting` → `ended` when the call ends first. Ending it twice is a benign race.
+final class Reservation: TimerQueueMember {
+    fileprivate enum State {
+        case waiting(proceed: () -> Void)
+        case granted(LargeMessageQueue)
+        case ended
+    }
+
+    let byteCount: Int
+    var timerIndex = -1
+    var onEnd: (() -> Void)?
+    fileprivate var state: State
+
+    init(byteCount: Int, proceed: @escaping () -> Void) {
+        (self.byteCount, state) = (byteCount, .waiting(proceed: proceed))
+    }
+
+    var isWaiting: Bool { if case .waiting = state { true } else { false } }
+
+    func end() {
+        if case .granted(let queue) = state { queue.release(self) }
+        state = .ended
+        onEnd.take()?()
+    }
+
+    func timerFired() { end() }
+}
+
+/// Waiting reservations in their order. Those of calls that have ended meanwhile do not pile up.
+struct WaitingReservations {
+    private var all: Deque<Reservation> = []
+    private var pruneCount = 64
+
+    var isEmpty: Bool { all.isEmpty }
+
+    mutating func append(_ reservation: Reservation) {
+        if all.count >= pruneCount {
+            all.removeAll { !$0.isWaiting }
+            pruneCount = 2 * all.count + 64
+        }
+        all.append(reservation)
+    }
+
+    mutating func popFirst() -> Reservation? {
+        while let first = all.popFirst() { if first.isWaiting { return first } }
+        return nil
+    }
+}
+
+/// Lets calls with large messages proceed a few at a time. The connections take turns.
+final class LargeMessageQueue {
+    /// A larger request of a unary call waits until the server has room for it.
+    static let smallRequestByteCountMax = 64 << 10
+    /// A large message counts against that room for at most this time, so that slow senders and long waits block no other calls.
+    static let reservationMillisecondsMax: UInt64 = 1_000
+
+    private unowned let context: HTTP2Context
+    private let byteCountMax: Int
+    private(set) var grantedByteCount = 0
+    private var order: Deque<ObjectIdentifier> = []
+    private var waiting: [ObjectIdentifier: WaitingReservations] = [:]
+
+    init(_ context: HTTP2Context, byteCountMax: Int) {
+        (self.context, self.byteCountMax) = (context, max(1, byteCountMax))
+    }
+
+    /// The call proceeds before this returns if there is room.
+    func add(_ reservation: Reservation, of connection: HTTP2Connection) {
+        if order.isEmpty, grantedByteCount < byteCountMax { return grant(reservation) }
+        let key = ObjectIdentifier(connection)
+        if waiting[key] == nil { order.append(key) }
+        waiting[key, default: WaitingReservations()].append(reservation)
+    }
+
+    /// Call it when a connection closes, because a new one may get its address.
+    func remove(_ connection: HTTP2Connection) {
+        let key = ObjectIdentifier(connection)
+        if waiting.removeValue(forKey: key) != nil { order.removeAll { $0 == key } }
+    }
+
+    private func grant(_ reservation: Reservation) {
+        guard case .waiting(let proceed) = reservation.state else { return }
+        reservation.state = .granted(self)
+        grantedByteCount += reservation.byteCount
+        context.timers.set(reservation, at: context.clock.now + .milliseconds(Self.reservationMillisecondsMax))
+        proceed()
+    }
+
+    /// The room returns at the end of the turn. So calls that are answered at once cannot make a turn long.
+    fileprivate func release(_ reservation: Reservation) {
+        context.timers.remove(reservation)
+        context.postpone { [self, byteCount = reservation.byteCount] in
+            grantedByteCount -= byteCount
+            advance()
+        }
+    }
+
+    private func advance() {
+        while grantedByteCount < byteCountMax, let key = order.popFirst() {
+            let next = waiting[key]?.popFirst()
+            if waiting[key]?.isEmpty == false { order.append(key) } else { waiting[key] = nil }
+            if let next { grant(next) }
+        }
+    }
+}

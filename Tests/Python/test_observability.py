@@ -324,3 +324,8 @@ def test_reflection_of_garbage(node):
     for garbage in (b"\xff" * 20, b"\x0a\xff\xff\xff\xff\x0f", b"\x0b", b"\x08" + b"\x80" * 12):
         failed = failure(lambda: list(call(iter([garbage]), timeout=PATIENCE)))
         assert failed.code() == grpc.StatusCode.INVALID_ARGUMENT
+
+
+def test_a_flag_turns_busy_waiting_off(processes):
+    node = admin_node(processes, "--bootstrap", "--no-busy-wait").wait_until_running(PATIENCE)
+    assert samples(ask(node, "/metrics")[2])["raftoral_loop_busy_wait_enabled"] == 0

@@ -59,7 +59,7 @@ final class StateReaderTests: XCTestCase {
     func test_everyReadSeesWholeBatchesAndAllThatWereWritten() throws {
         let bench = try Bench()
         defer { bench.close() }
-        var (written, readerCount, seen): (Int64, Int, Set<Int64>) = (1, 3, [])
+        var (written, readerCount, seen): (Int64, Int, Set<Int64>) = (1, 5, [])
         bench.write(1)
         func read(isLong: Bool) {
             guard written < 40 else {
@@ -82,7 +82,7 @@ final class StateReaderTests: XCTestCase {
                 read(isLong: isLong)
             }
         }
-        for isLong in [false, true, true] { read(isLong: isLong) }
+        for isLong in [false, false, false, true, true] { read(isLong: isLong) }
         while written < 40 {
             bench.write(UInt64(written + 1))
             written += 1
@@ -90,6 +90,26 @@ final class StateReaderTests: XCTestCase {
             if written % 10 == 8 { bench.wait(until: { bench.checkpoints.last == LogIndex(UInt64(written)) }) }
         }
         bench.wait(until: { readerCount == 0 && bench.checkpoints.last == 40 })
+    }
+
+    func test_shortReadsRunAtTheSameTimeUpToTheirLimit() throws {
+        let bench = try Bench()
+        defer { bench.close() }
+        let (began, gate) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))
+        let count = StateLimits().fetchCountMax
+        var endedCount = 0
+        for _ in 0...count {
+            bench.store.read(after: 0, until: nil) { _ throws(StorageError) in
+                began.signal()
+                gate.wait()
+            } completion: { _ in
+                endedCount += 1
+            }
+        }
+        for _ in 0..<count { XCTAssertEqual(began.wait(timeout: .now() + 60), .success) }
+        XCTAssertEqual(began.wait(timeout: .now()), .timedOut)
+        for _ in 0...count { gate.signal() }
+        bench.wait(until: { endedCount == count + 1 })
     }
 
     func test_aLongReadHoldsUpOnlyTheCheckpointAndEndsWhenItIsCancelled() throws {

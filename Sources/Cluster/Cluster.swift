@@ -216,6 +216,7 @@ public final class Cluster {
         stepInbox()
         fence.follow()
         catchUps.advance()
+        localGroup.runDeferred(isWriting: writes.state == .writing)
         for group in groups {
             if group !== localGroup.raft || !batching.holdsBack(group, isWriting: writes.state == .writing, now: now) {
                 group.propose(now: now, milliseconds: time.stampMilliseconds(for: group))

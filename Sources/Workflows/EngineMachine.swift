@@ -150,6 +150,7 @@ package final class EngineMachine: StateMachine {
             probe?.didApplyExecution(command, result)
             proposed?.executionResult = result
             admission?.observe(command, in: namespace)
+            for place in offers.indices where offers[place].run > 0 { admission?.noteBacklog() }
             collect(more)
             if command.isStoredAtOnce { hasUrgentChange = true }
         }
@@ -218,8 +219,9 @@ package final class EngineMachine: StateMachine {
     private func collectNeeds(of content: ProposedCommand.Content, at milliseconds: Int64, _ needs: inout Needs) {
         switch content {
         case .own(let command): engine.collectNeeds(of: command, at: milliseconds, &needs)
-        case .execution(let command, _, let namespace, _):
+        case .execution(let command, let offers, let namespace, _):
             engine.collectNeeds(of: command, in: namespace, at: milliseconds, &needs)
+            if !offers.isEmpty { engine.collectNeeds(of: offers, at: milliseconds, &needs) }
         }
     }
 

@@ -8,7 +8,7 @@ import RaftoralProtobuf
 
 /// A command of this node on its way through the log, and then its result.
 final class ProposedCommand {
-    enum Content: Equatable {
+    indirect enum Content: Equatable {
         /// Of Raftoral's own API, or of a Swift workflow.
         case own(Command)
         case execution(ExecutionCommand, offers: [TaskOffer], namespace: String, principal: [UInt8] = [])
@@ -16,11 +16,48 @@ final class ProposedCommand {
 
     /// Saves this node's machine from decoding the entry, which is a tenth of all work. Nil when a text may have a NUL, which the
     /// log does not carry.
-    let content: Content?
+    private(set) var content: Content?
     var commandResult: CommandResult?
     var executionResult: ExecutionResult?
 
+    /// Hears the outcome for the hand-outs that have joined the entry.
+    fileprivate var onOutcome: ((CommandError?) -> Void)?
+
     init(_ content: Content?) { self.content = content }
+
+    /// Only the frequent commands take hand-outs along. None of them may use the reserve of a full disk.
+    var takesHandOuts: Bool {
+        guard onOutcome == nil, case .execution(let command, _, _, _)? = content else { return false }
+        switch command {
+        case .start, .signal, .update, .completeWorkflowTask, .endActivity, .heartbeat: return true
+        default: return false
+        }
+    }
+
+    /// Adds offers that name waiting tasks, and returns the new payload. Precondition: `takesHandOuts`.
+    func add(_ handOuts: [TaskOffer], onOutcome: @escaping (CommandError?) -> Void) -> [UInt8] {
+        guard case .execution(let command, let own, let namespace, let principal)? = content else {
+            invariantBroken("only a command of the engine takes hand-outs")
+        }
+        let offers = own + handOuts
+        content = .execution(command, offers: offers, namespace: namespace, principal: principal)
+        self.onOutcome = onOutcome
+        return Self.payload(command, offers: offers, in: namespace, by: principal)
+    }
+
+    /// Encodes `Command.execution` in one pass over the payloads.
+    fileprivate static func payload(
+        _ command: ExecutionCommand, offers: [TaskOffer], in namespace: String, by principal: [UInt8]
+    ) -> [UInt8] {
+        FieldWriter.encode { writer in
+            writer.field(CommandField.execution) { input in
+                if !principal.isEmpty { input.bytes(ExecutionInputField.principal, principal) }
+                if !namespace.isEmpty { input.text(ExecutionInputField.namespace, namespace) }
+                for offer in offers.reversed() { input.field(ExecutionInputField.offers) { offer.write(to: &$0) } }
+                input.field(ExecutionInputField.command) { command.write(to: &$0) }
+            }
+        }
+    }
 }
 
 extension ProposedCommand.Content {
@@ -55,21 +92,21 @@ extension Group {
     ) {
         let namespace = namespace == defaultNamespace ? "" : namespace
         let proposal = ProposedCommand(.execution(command, offers: offers, namespace: namespace, principal: principal))
-        // `Command.execution`, in one pass over the payloads.
-        let payload = FieldWriter.encode { writer in
-            writer.field(CommandField.execution) { input in
-                if !principal.isEmpty { input.bytes(ExecutionInputField.principal, principal) }
-                if !namespace.isEmpty { input.text(ExecutionInputField.namespace, namespace) }
-                for offer in offers.reversed() { input.field(ExecutionInputField.offers) { offer.write(to: &$0) } }
-                input.field(ExecutionInputField.command) { command.write(to: &$0) }
-            }
-        }
+        let payload = ProposedCommand.payload(command, offers: offers, in: namespace, by: principal)
         let isLarge = payload.count > node.limits.node.commandByteCountMax && protocolLevel >= Version.rulesLevel
         let byteCountMax = isLarge ? node.limits.largeMessageByteCountMax : node.limits.node.commandByteCountMax
         propose(payload, proposal, byteCountMax: byteCountMax) { outcome in
-            completion(outcome.flatMap { proposal.executionResult.map { .success($0) } ?? .failure(.unreadable) })
+            let result: Result<ExecutionResult, CommandError> = outcome.flatMap {
+                proposal.executionResult.map { .success($0) } ?? .failure(.unreadable)
+            }
+            proposal.onOutcome.take()?(result.commandError)
+            completion(result)
         }
     }
+}
+
+extension Result where Success == ExecutionResult, Failure == CommandError {
+    var commandError: CommandError? { if case .failure(let error) = self { error } else { nil } }
 }
 
 extension Command {

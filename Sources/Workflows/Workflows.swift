@@ -235,6 +235,7 @@ package final class Workflows: GroupService {
 
     package func stop() {
         ownership.runtime.stop()
+        dispatcher.batcher.flush()
         runs.waiters.failAll()
         for job in jobs { job.stop() }
     }

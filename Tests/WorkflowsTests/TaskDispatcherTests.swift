@@ -64,7 +64,7 @@ final class TaskDispatcherTests: XCTestCase {
         for id in ["d", "a", "c", "b"] { bench.start(id) }
         bench.group.commit()
         let calls = (0..<5).map { _ in bench.poll() }
-        XCTAssertEqual(bench.group.commit(), 4)
+        XCTAssertEqual(bench.group.commit(), 1, "the hand-outs share an entry")
         XCTAssertEqual(try calls.flatMap { try answers($0) }, ["d", "a", "c", "b"])
     }
 

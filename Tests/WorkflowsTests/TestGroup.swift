@@ -30,11 +30,14 @@ final class TestGroup: Group {
     private(set) var appliedIndex: LogIndex = 0
     private var log: [Entry] = []
     private var lookedAheadCount = 0
+    /// The entries that can no longer be amended.
+    private var sentCount = 0
+    private var deferred: [() -> Void] = []
     private var file: StateStore
     private let loop: EventLoop
 
     private struct Entry {
-        let payload: [UInt8]
+        var payload: [UInt8]
         let milliseconds: Int64
         var proposal: AnyObject?
         var completion: (Result<Void, CommandError>) -> Void
@@ -74,6 +77,7 @@ final class TestGroup: Group {
 
     /// Continues with what the store has. The entries after that are applied again, and nobody waits for them.
     func restart() throws {
+        send()
         store.close {}
         while work.step() {}
         file = try Self.openStore(node, work)
@@ -91,9 +95,10 @@ final class TestGroup: Group {
     /// As a turn of a node. False: it has applied nothing.
     @discardableResult
     func turn() -> Bool {
+        send()
         let first = appliedIndex
         var answers: [(Result<Void, CommandError>) -> Void] = []
-        while proposalCount > 0 {
+        while log.count > appliedIndex.rawValue {
             let place = Int(appliedIndex.rawValue)
             guard machine.apply(log[place].payload[...], applied(place), proposal: log[place].proposal) else {
                 for later in max(lookedAheadCount, place + 1)..<log.count {
@@ -111,6 +116,11 @@ final class TestGroup: Group {
         runs.loader.didTurn()
         if store.isAwaited || machine.wantsStoring { beginBatch() }
         return appliedIndex > first
+    }
+
+    private func send() {
+        while !deferred.isEmpty { deferred.removeFirst()() }
+        sentCount = log.count
     }
 
     private func applied(_ place: Int) -> AppliedEntry {
@@ -187,9 +197,11 @@ final class TestGroup: Group {
     /// Tells the proposers that nobody knows what became of their commands.
     /// - Parameter areKept: the next `commit` applies them all the same.
     func failProposals(areKept: Bool) {
+        send()
         let failed = log.suffix(proposalCount)
         log.removeLast(failed.count)
         if areKept { log += failed.map { Entry(payload: $0.payload, milliseconds: $0.milliseconds) { _ in } } }
+        sentCount = log.count
         for entry in failed { entry.completion(.failure(.outcomeUnknown("no leader"))) }
     }
 
@@ -203,7 +215,7 @@ final class TestGroup: Group {
     let isRemoved = false
     var leader: NodeID { isLeader ? 1 : 2 }
     var milliseconds: Int64 { clock.wallMilliseconds }
-    var proposalCount: Int { log.count - Int(appliedIndex.rawValue) }
+    var proposalCount: Int { log.count - Int(appliedIndex.rawValue) + deferred.count }
 
     func isMember(_ node: NodeID) -> Bool { members.contains(node) }
     func failureTime(of member: NodeID) -> Nanoseconds { 0 }
@@ -215,6 +227,17 @@ final class TestGroup: Group {
     ) {
         if let proposal { machine.anticipate(proposal) }
         log.append(Entry(payload: payload, milliseconds: milliseconds, proposal: proposal, completion: completion))
+    }
+
+    func beforeProposing(_ body: @escaping () -> Void) { deferred.append(body) }
+
+    func amendProposals(_ amend: (AnyObject, Int) -> [UInt8]?) {
+        for place in (sentCount..<log.count).reversed() {
+            guard let proposal = log[place].proposal, let payload = amend(proposal, log[place].payload.count) else {
+                continue
+            }
+            log[place].payload = payload
+        }
     }
 
     func readStore<Output: Sendable>(

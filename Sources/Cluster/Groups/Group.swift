@@ -38,6 +38,10 @@ package protocol Group: AnyObject {
     func propose(
         _ payload: [UInt8], _ proposal: AnyObject?, byteCountMax: Int,
         completion: @escaping (Result<Void, CommandError>) -> Void)
+    /// Calls `body` at the last moment at which a proposal still joins the next write of the log, or earlier if other proposals leave.
+    func beforeProposing(_ body: @escaping () -> Void)
+    /// Shows `amend` each proposal that Raft has never seen, with its size. A result replaces the payload.
+    func amendProposals(_ amend: (_ proposal: AnyObject, _ byteCount: Int) -> [UInt8]?)
     /// Calls back once this node's state is at least as new as everything acknowledged anywhere before this call.
     func readBarrier(completion: @escaping (Result<Void, CommandError>) -> Void)
     /// Runs `query` on another thread, once the store has everything up to `index`.

@@ -14,6 +14,8 @@ final class LocalGroup: Group, RoutedGroup {
     var fence: Fence?
     /// The membership has none.
     var admission: Admission?
+    private var deferred: [() -> Void] = []
+    private var isRunningDeferred = false
 
     init(
         _ raft: RaftGroup, node: NodeContext, peers: PeerTable, disk: DiskMonitor, time: ClusterTime, store: GroupStore?
@@ -38,7 +40,7 @@ final class LocalGroup: Group, RoutedGroup {
     var takesCommands: Bool { raft.damage == nil && disk.fullDisk(of: raft) == nil && fence?.mayServe != false }
     var attempts: AttemptGate? { fence?.attempts }
     var diskProblem: String? { disk.problem(node.clock.now) }
-    var proposalCount: Int { raft.proposals.count }
+    var proposalCount: Int { raft.proposals.count + deferred.count }
     var members: [NodeID] { peers.membership.state.members.map(\.nodeID) }
     var isRemoved: Bool { peers.membership.isRemoved(node.id) }
     var isRunning: Bool { node.phase == .running }
@@ -70,7 +72,30 @@ final class LocalGroup: Group, RoutedGroup {
         raft.proposals.add(
             origin.sequence, ProposalEnvelope.encode(payload: payload, origin: origin), proposal, expires: deadline,
             completion: completion)
+        if !isRunningDeferred { node.requestTurn() }
+    }
+
+    func beforeProposing(_ body: @escaping () -> Void) {
+        deferred.append(body)
         node.requestTurn()
+    }
+
+    /// The turn calls this just before it hands the proposals to Raft. The end of a write brings another turn.
+    func runDeferred(isWriting: Bool) {
+        guard !deferred.isEmpty, !isWriting || raft.proposals.hasUnproposed else { return }
+        let bodies = deferred
+        (deferred, isRunningDeferred) = ([], true)
+        for body in bodies { body() }
+        isRunningDeferred = false
+    }
+
+    func amendProposals(_ amend: (_ proposal: AnyObject, _ byteCount: Int) -> [UInt8]?) {
+        let machine = raft.machine
+        raft.proposals.amendUnsent { proposal, byteCount in
+            let payload = amend(proposal, byteCount)
+            if payload != nil { machine.anticipate(proposal) }
+            return payload
+        }
     }
 
     private func obstacle(toProposing payload: [UInt8], _ byteCountMax: Int) -> CommandError? {

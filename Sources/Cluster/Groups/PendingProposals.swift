@@ -36,6 +36,8 @@ struct PendingProposals {
     private var toPropose: Deque<UInt64> = []
     private(set) var byteCount = 0
     private(set) var count = 0
+    /// Raft may have seen the proposals up to this one, so they must never change.
+    private var sentSequence: UInt64 = 0
 
     var hasUnproposed: Bool { !toPropose.isEmpty }
 
@@ -88,11 +90,23 @@ struct PendingProposals {
             taken += UInt64(pending.data.count)
             guard batch.isEmpty || taken <= byteCountMax else { break }
             toPropose.removeFirst()
+            sentSequence = max(sentSequence, sequence)
             pending.proposedAt = max(now, 1)
             if let stamp { ProposalEnvelope.stamp(&pending.data, timeMilliseconds: stamp) }
             batch.append((sequence, pending.data))
         }
         return batch
+    }
+
+    /// Lets `amend` replace the payloads of the proposals that were in no batch yet, the newest first.
+    mutating func amendUnsent(_ amend: (_ proposal: AnyObject, _ byteCount: Int) -> [UInt8]?) {
+        for place in arrivals.indices.reversed() {
+            let pending = arrivals[place]
+            guard pending.sequence > sentSequence else { return }
+            guard let proposal = pending.proposal, let payload = amend(proposal, pending.data.count) else { continue }
+            byteCount += ProposalEnvelope.byteCount + payload.count - pending.data.count
+            pending.data.replaceSubrange(ProposalEnvelope.byteCount..., with: payload)
+        }
     }
 
     /// Raft did not take them: they come first next time.

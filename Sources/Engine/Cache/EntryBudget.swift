@@ -18,9 +18,17 @@ struct EntryBudget {
 
     mutating func count(_ run: Execution?) {
         guard let run, counted.insert(run.id.index).inserted else { return }
-        byteCount += run.history.byteCount + run.openByteCount + run.signals.idByteCount + run.updates.waitingByteCount
-        for event in run.state.bufferedEvents { byteCount += event.attributes?.payloadByteCount ?? 0 }
-        for activity in run.activities.abandoned { byteCount += activity.byteCount }
+        byteCount += run.fetchedByteCount
+    }
+}
+
+extension Execution {
+    /// What a replica may have to read from its store for this run.
+    package var fetchedByteCount: Int {
+        var count = history.byteCount + openByteCount + signals.idByteCount + updates.waitingByteCount
+        for event in state.bufferedEvents { count += event.attributes?.payloadByteCount ?? 0 }
+        for activity in activities.abandoned { count += activity.byteCount }
+        return count
     }
 }
 

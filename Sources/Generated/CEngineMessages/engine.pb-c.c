@@ -4833,7 +4833,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_token__descriptor =
   (ProtobufCMessageInit) raftoral__engine__task_token__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descriptors[9] =
 {
   {
     "queue",
@@ -4896,6 +4896,42 @@ static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descri
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "run",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TaskOffer, run),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "scheduled_event_id",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TaskOffer, scheduled_event_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__TaskOffer, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "version",
     60,
     PROTOBUF_C_LABEL_NONE,
@@ -4909,18 +4945,21 @@ static const ProtobufCFieldDescriptor raftoral__engine__task_offer__field_descri
   },
 };
 static const unsigned raftoral__engine__task_offer__field_indices_by_name[] = {
+  7,   /* field[7] = attempt */
   1,   /* field[1] = for_activities */
   2,   /* field[2] = from_sticky_queue */
   3,   /* field[3] = identity */
   0,   /* field[0] = queue */
   4,   /* field[4] = request_id */
-  5,   /* field[5] = version */
+  5,   /* field[5] = run */
+  6,   /* field[6] = scheduled_event_id */
+  8,   /* field[8] = version */
 };
 static const ProtobufCIntRange raftoral__engine__task_offer__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 60, 5 },
-  { 0, 6 }
+  { 60, 8 },
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
 {
@@ -4930,7 +4969,7 @@ const ProtobufCMessageDescriptor raftoral__engine__task_offer__descriptor =
   "Raftoral__Engine__TaskOffer",
   "raftoral.engine",
   sizeof(Raftoral__Engine__TaskOffer),
-  6,
+  9,
   raftoral__engine__task_offer__field_descriptors,
   raftoral__engine__task_offer__field_indices_by_name,
   2,  raftoral__engine__task_offer__number_ranges,

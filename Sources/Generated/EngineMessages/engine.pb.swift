@@ -444,15 +444,22 @@ public struct TaskOffer: ComparedByEncoding {
     public var identity: String
     /// Names the offer.
     public var requestID: String
+    /// From protocol level 8 on: the worker gets this task, which waits already, whatever becomes of the command.
+    public var run: LogIndex
+    public var scheduledEventID: Int64
+    public var attempt: Int32
     /// Of the worker; empty: it has none.
     public var version: String
 
-    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", version: String = "") {
+    public init(queue: String = "", isForActivities: Bool = false, isFromStickyQueue: Bool = false, identity: String = "", requestID: String = "", run: LogIndex = 0, scheduledEventID: Int64 = 0, attempt: Int32 = 0, version: String = "") {
         self.queue = queue
         self.isForActivities = isForActivities
         self.isFromStickyQueue = isFromStickyQueue
         self.identity = identity
         self.requestID = requestID
+        self.run = run
+        self.scheduledEventID = scheduledEventID
+        self.attempt = attempt
         self.version = version
     }
 }
@@ -477,11 +484,17 @@ extension TaskOffer: ProtobufMessage {
             isFromStickyQueue: raw.pointee.from_sticky_queue != 0,
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.TaskOffer.identity"),
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.TaskOffer.request_id"),
+            run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.TaskOffer.run"),
+            scheduledEventID: raw.pointee.scheduled_event_id,
+            attempt: raw.pointee.attempt,
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"))
     }
 
     public func write(to writer: inout FieldWriter) {
         if !self.version.isEmpty { writer.text(60, self.version) }
+        if self.attempt != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.attempt)) }
+        if self.scheduledEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
+        if self.run.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.run.rawValue)) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if !self.identity.isEmpty { writer.text(4, self.identity) }
         if self.isFromStickyQueue { writer.varint(3, self.isFromStickyQueue ? 1 : 0) }

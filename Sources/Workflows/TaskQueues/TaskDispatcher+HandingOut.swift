@@ -11,7 +11,7 @@ enum OfferedPoller {
     case released
 }
 
-// How tasks come to workers: by the command that schedules them when a worker waits already, else by a command of their own. The
+// How tasks come to workers: by the command that schedules them when a worker waits already, else through `HandOutBatcher`. The
 // worker is named by the request id of its poll, and gets the task when the entry is applied.
 extension TaskDispatcher {
     /// Commands of one workflow task whose tasks are offered to waiting workers in the same entry.
@@ -23,60 +23,48 @@ extension TaskDispatcher {
         return poller.call.callID.isEmpty ? id : PollCopy(poller.call).text + "/" + id
     }
 
-    // MARK: - By a command of its own
+    // MARK: - A task that has waited
 
     /// False: the task is gone, and the worker still waits.
     func handOut(_ entry: TaskQueue.Entry, to poller: Poller) -> Bool {
         if case .query(let number) = entry.task { return queries.handOut(number, to: poller) }
         // The entry refuses a task that is out of date, and has brought its run into memory by then.
         let run = entry.stored.position.run
-        guard let task = isUncached(run) ? entry.stored : engine.run(run)?.waitingTask(entry.task) else { return false }
+        let cached = engine.run(run)
+        guard let task = cached == nil && isUncached(run) ? entry.stored : cached?.waitingTask(entry.task) else {
+            return false
+        }
         guard task.sharesLane(with: entry.stored), destination(of: task).version == poller.version else {
             enqueueAgain(entry, mayStick: !poller.isSticky)
             return false
         }
-        let (requestID, eventID) = (requestID(for: poller), task.position.scheduledEventID)
-        let command: ExecutionCommand =
-            task.queue.kind == .workflow
-            ? .startWorkflowTask(
-                run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
-                requestID: requestID, isFromStickyQueue: poller.isSticky, version: poller.version.text)
-            : .startActivity(
-                run: run, scheduledEventID: eventID, attempt: task.attempt, identity: poller.identity,
-                requestID: requestID, taskQueue: task.queue.name, version: poller.version.text)
-        propose(command, requestID, for: poller, release: promise(task)) { [weak self] isKnown in
-            guard let self else { return }
-            if isLeading { enqueueAgain(entry, mayStick: poller.isSticky, isFirst: true) }
-            if isKnown { pollAgain(poller) }
-        }
-        return true
-    }
-
-    /// The poller gets the task when the entry is applied.
-    /// - Parameters:
-    ///   - release: of the promise that a limited queue has made.
-    ///   - orElse: called when it has got nothing; `isKnown`: the poller still waits, because the task is somebody else's or over.
-    private func propose(
-        _ command: ExecutionCommand, _ requestID: String, for poller: Poller, release: (() -> Void)? = nil,
-        orElse: @escaping (_ isKnown: Bool) -> Void
-    ) {
+        let (requestID, isForActivities) = (requestID(for: poller), task.queue.kind != .workflow)
+        let offer = TaskOffer(
+            queue: isForActivities ? task.queue.name : "", isForActivities: isForActivities,
+            isFromStickyQueue: poller.isSticky, identity: poller.identity, requestID: requestID, run: run,
+            scheduledEventID: task.position.scheduledEventID, attempt: task.attempt, version: poller.version.text)
+        let release = promise(task)
         offered[requestID] = .waiting(poller)
-        group.propose(command) { [weak self] result in
+        batcher.propose(offer, of: cached) { [self] error in
             release?()
-            guard let self else { return }
-            guard offered.removeValue(forKey: requestID) != nil else {
+            guard hasMissed(requestID, poller, error) else {
                 // Until now the task has counted twice.
                 if release != nil, let queue = queues[poller.key] { match(queue) }
                 return
             }
-            switch result {
-            case .success: orElse(true)
-            case .failure(let error):
-                if poller.call.callID.isEmpty { abandonOffer(requestID) }
-                poller.end().fail(error)
-                orElse(false)
-            }
+            if isLeading { enqueueAgain(entry, mayStick: poller.isSticky, isFirst: true) }
+            if error == nil { pollAgain(poller) }
         }
+        return true
+    }
+
+    /// Ends the proposal of a hand-out, and returns whether the poll has got nothing. It still waits then, unless there is an error.
+    private func hasMissed(_ requestID: String, _ poller: Poller, _ error: CommandError?) -> Bool {
+        guard offered.removeValue(forKey: requestID) != nil else { return false }
+        guard let error else { return true }
+        if poller.call.callID.isEmpty { abandonOffer(requestID) }
+        poller.end().fail(error)
+        return true
     }
 
     /// The poll has got the task before, and has not heard of it. A former leader may yet find that poll dead, and give the task back.
@@ -85,8 +73,9 @@ extension TaskDispatcher {
     func reclaim(_ token: TaskToken, for poller: Poller, orElse: @escaping () -> Void) {
         polls.reserveForReclaim(poller)
         let requestID = requestID(for: poller)
-        propose(.reclaimTask(token: token, requestID: requestID), requestID, for: poller) { isKnown in
-            if isKnown { orElse() }
+        offered[requestID] = .waiting(poller)
+        group.propose(.reclaimTask(token: token, requestID: requestID)) { [self] result in
+            if hasMissed(requestID, poller, result.commandError), result.commandError == nil { orElse() }
         }
     }
 

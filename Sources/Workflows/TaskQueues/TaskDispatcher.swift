@@ -37,12 +37,14 @@ package final class TaskDispatcher {
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
     var carriedQueries: CarriedQueries
     private(set) lazy var staleCaches = StaleCaches(self)
+    let batcher: HandOutBatcher
     let startedAt: Nanoseconds
 
     init(_ group: any Group, _ machine: EngineMachine) {
         node = group.node
         self.machine = machine
         self.group = group
+        batcher = HandOutBatcher(group, machine)
         startedAt = group.node.clock.now
         endedWorkers = EndedWorkers(limits: group.node.limits.node)
         carriedQueries = CarriedQueries(limits: group.node.limits.node)
@@ -285,6 +287,7 @@ package final class TaskDispatcher {
     /// Called with every tick. Its work does not grow with the number of queues.
     func tick() {
         followLeader()
+        batcher.flush()
         carriedQueries.dropExpired(now: now)
         guard isLeading else { return }
         let stickySpan = Nanoseconds.milliseconds(node.limits.node.stickyQueueMilliseconds)

@@ -516,13 +516,19 @@ struct  Raftoral__Engine__TaskOffer
    */
   char *request_id;
   /*
+   * From protocol level 8 on: the worker gets this task, which waits already, whatever becomes of the command.
+   */
+  uint64_t run;
+  int64_t scheduled_event_id;
+  int32_t attempt;
+  /*
    * of the worker; empty: it has none
    */
   char *version;
 };
 #define RAFTORAL__ENGINE__TASK_OFFER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__task_offer__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__Engine__StartExecution

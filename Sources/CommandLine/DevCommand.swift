@@ -72,6 +72,7 @@ struct DevOptions: ParsableArguments {
     @OptionGroup var audit: AuditOptions
 
     @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
+    @OptionGroup var workers: WorkerOptions
 
     @Flag(help: "Do not serve the web UI. The HTTP API stays available.")
     var headless = false
@@ -95,7 +96,7 @@ struct DevOptions: ParsableArguments {
         let logging = [
             "--log-level=\(try settings().logLevel.rawValue)", "--log-format=\(try settings().logFormat.rawValue)",
         ]
-        let flags = resources.flags + http.flags + audit.flags + outside.flags + logging
+        let flags = [resources.flags, http.flags, audit.flags, outside.flags, workers.flags, logging].flatMap { $0 }
         try LocalCluster.run(addresses: try addresses(), folder: folder, flags: flags)
     }
 
@@ -134,6 +135,7 @@ struct DevOptions: ParsableArguments {
         configuration.auditLog = audit.auditLog
         http.apply(to: &configuration)
         outside.apply(to: &configuration)
+        workers.apply(to: &configuration)
         resources.apply(to: &configuration.limits)
         // No other node can take over, so waiting polls are not worth waiting for.
         configuration.limits.node.shutdownGraceMilliseconds = 250

@@ -40,6 +40,7 @@ struct NodeOptions: ParsableArguments {
     @OptionGroup var audit: AuditOptions
 
     @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
+    @OptionGroup var workers: WorkerOptions
 
     @Option(
         help: ArgumentHelp(
@@ -83,6 +84,7 @@ struct NodeOptions: ParsableArguments {
         configuration.auditLog = audit.auditLog
         http.apply(to: &configuration)
         outside.apply(to: &configuration)
+        workers.apply(to: &configuration)
         resources.apply(to: &configuration.limits)
         return configuration
     }

@@ -37,6 +37,7 @@ struct TestServerCommand: ParsableCommand {
     var logLevel = "warn"
 
     @OptionGroup(title: "Calls to URLs") var outside: OutsideOptions
+    @OptionGroup var workers: WorkerOptions
 
     func validate() throws { _ = try settings() }
 
@@ -52,6 +53,7 @@ struct TestServerCommand: ParsableCommand {
         configuration.servesPage = true
         configuration.limits.node.shutdownGraceMilliseconds = 250
         outside.apply(to: &configuration)
+        workers.apply(to: &configuration)
         return ServerSettings(
             configuration: configuration, isInMemory: true, logLevel: try DevOptions.level(named: logLevel),
             logFormat: .text,

@@ -110,6 +110,8 @@ package struct NamespaceCalls: FeatureCalls {
                     // Under a leader that gives no advice, workers would shrink to one poll and stay there.
                     pollerAutoscaling: rules.level >= Version.correctionsLevel,
                     standaloneNexusOperation: rules.hasNexus, workflowUpdateCallbacks: rules.hasNexus,
+                    pollerAutoscalingAutoEnroll: rules.level >= Version.correctionsLevel
+                        && node.configuration.enrollsWorkersInAutoscaling,
                     standaloneActivityStartDelay: rules.hasStandaloneActivities,
                     standaloneActivityBatchOperations: rules.hasStandaloneActivities,
                     standaloneActivityOperatorCommands: rules.hasStandaloneActivities),

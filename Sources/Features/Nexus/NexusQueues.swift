@@ -111,6 +111,8 @@ final class NexusQueues: FeatureQueues {
         while !queue.attempts.isEmpty, let poller = polls.reserve(in: queue.workers, for: .backlog) {
             reserved[ObjectIdentifier(poller)] = poller
             let attempt = queue.attempts.removeFirst()
+            let age = tasks.group.milliseconds - attempt.dueMilliseconds
+            poller.meetTask(ageMilliseconds: age, of: queue.workers, now: tasks.now)
             attempt.take { [self] task in
                 reserved[ObjectIdentifier(poller)] = nil
                 if let task { hand(task, of: attempt, to: poller, queue) } else { wait(poller) }
@@ -137,11 +139,11 @@ final class NexusQueues: FeatureQueues {
         var request = task.request
         // Older SDKs look only for this spelling.
         request.header["Request-Timeout"] = task.request.header["request-timeout"]
-        let age = tasks.group.milliseconds - attempt.dueMilliseconds
-        poller.meetTask(ageMilliseconds: age, of: queue.workers, hasBacklog: !queue.attempts.isEmpty)
+        let advice = polls.advice(
+            for: poller, in: queue.workers, hasBacklog: !queue.attempts.isEmpty, reservedCount: reserved.count)
         poller.end().respond(
             Temporal.PollNexusTaskQueueResponse(
-                taskToken: token, request: request, pollerScalingDecision: poller.advice(now: tasks.now)))
+                taskToken: token, request: request, pollerScalingDecision: advice))
     }
 
     func finish(_ token: [UInt8], with outcome: NexusOutcome, completion: @escaping NexusAttempt.Completion = { _ in })

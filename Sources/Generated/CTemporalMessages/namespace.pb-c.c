@@ -166,7 +166,7 @@ void   temporal__api__namespace__v1__update_namespace_info__free_unpacked
   assert(message->base.descriptor == &temporal__api__namespace__v1__update_namespace_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[14] =
+static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors[15] =
 {
   {
     "eager_workflow_start",
@@ -301,6 +301,18 @@ static const ProtobufCFieldDescriptor temporal__api__namespace__v1__namespace_in
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "poller_autoscaling_auto_enroll",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities, poller_autoscaling_auto_enroll),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "standalone_activity_start_delay",
     15,
     PROTOBUF_C_LABEL_NONE,
@@ -341,11 +353,12 @@ static const unsigned temporal__api__namespace__v1__namespace_info__capabilities
   2,   /* field[2] = async_update */
   0,   /* field[0] = eager_workflow_start */
   8,   /* field[8] = poller_autoscaling */
+  11,   /* field[11] = poller_autoscaling_auto_enroll */
   4,   /* field[4] = reported_problems_search_attribute */
   6,   /* field[6] = standalone_activities */
-  12,   /* field[12] = standalone_activity_batch_operations */
-  13,   /* field[13] = standalone_activity_operator_commands */
-  11,   /* field[11] = standalone_activity_start_delay */
+  13,   /* field[13] = standalone_activity_batch_operations */
+  14,   /* field[14] = standalone_activity_operator_commands */
+  12,   /* field[12] = standalone_activity_start_delay */
   9,   /* field[9] = standalone_nexus_operation */
   1,   /* field[1] = sync_update */
   3,   /* field[3] = worker_heartbeats */
@@ -357,8 +370,8 @@ static const ProtobufCIntRange temporal__api__namespace__v1__namespace_info__cap
 {
   { 1, 0 },
   { 11, 9 },
-  { 15, 11 },
-  { 0, 14 }
+  { 15, 12 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__capabilities__descriptor =
 {
@@ -368,7 +381,7 @@ const ProtobufCMessageDescriptor temporal__api__namespace__v1__namespace_info__c
   "Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities",
   "temporal.api.namespace.v1",
   sizeof(Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities),
-  14,
+  15,
   temporal__api__namespace__v1__namespace_info__capabilities__field_descriptors,
   temporal__api__namespace__v1__namespace_info__capabilities__field_indices_by_name,
   3,  temporal__api__namespace__v1__namespace_info__capabilities__number_ranges,

@@ -85,11 +85,12 @@ extension Temporal.NamespaceInfo {
         public var pollerAutoscaling: Bool
         public var standaloneNexusOperation: Bool
         public var workflowUpdateCallbacks: Bool
+        public var pollerAutoscalingAutoEnroll: Bool
         public var standaloneActivityStartDelay: Bool
         public var standaloneActivityBatchOperations: Bool
         public var standaloneActivityOperatorCommands: Bool
 
-        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, standaloneActivities: Bool = false, workerPollCompleteOnShutdown: Bool = false, pollerAutoscaling: Bool = false, standaloneNexusOperation: Bool = false, workflowUpdateCallbacks: Bool = false, standaloneActivityStartDelay: Bool = false, standaloneActivityBatchOperations: Bool = false, standaloneActivityOperatorCommands: Bool = false) {
+        public init(eagerWorkflowStart: Bool = false, syncUpdate: Bool = false, asyncUpdate: Bool = false, workerHeartbeats: Bool = false, reportedProblemsSearchAttribute: Bool = false, workflowPause: Bool = false, standaloneActivities: Bool = false, workerPollCompleteOnShutdown: Bool = false, pollerAutoscaling: Bool = false, standaloneNexusOperation: Bool = false, workflowUpdateCallbacks: Bool = false, pollerAutoscalingAutoEnroll: Bool = false, standaloneActivityStartDelay: Bool = false, standaloneActivityBatchOperations: Bool = false, standaloneActivityOperatorCommands: Bool = false) {
             self.eagerWorkflowStart = eagerWorkflowStart
             self.syncUpdate = syncUpdate
             self.asyncUpdate = asyncUpdate
@@ -101,6 +102,7 @@ extension Temporal.NamespaceInfo {
             self.pollerAutoscaling = pollerAutoscaling
             self.standaloneNexusOperation = standaloneNexusOperation
             self.workflowUpdateCallbacks = workflowUpdateCallbacks
+            self.pollerAutoscalingAutoEnroll = pollerAutoscalingAutoEnroll
             self.standaloneActivityStartDelay = standaloneActivityStartDelay
             self.standaloneActivityBatchOperations = standaloneActivityBatchOperations
             self.standaloneActivityOperatorCommands = standaloneActivityOperatorCommands
@@ -125,6 +127,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             pollerAutoscaling: raw.pointee.poller_autoscaling != 0,
             standaloneNexusOperation: raw.pointee.standalone_nexus_operation != 0,
             workflowUpdateCallbacks: raw.pointee.workflow_update_callbacks != 0,
+            pollerAutoscalingAutoEnroll: raw.pointee.poller_autoscaling_auto_enroll != 0,
             standaloneActivityStartDelay: raw.pointee.standalone_activity_start_delay != 0,
             standaloneActivityBatchOperations: raw.pointee.standalone_activity_batch_operations != 0,
             standaloneActivityOperatorCommands: raw.pointee.standalone_activity_operator_commands != 0)
@@ -134,6 +137,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
         if self.standaloneActivityOperatorCommands { writer.varint(17, self.standaloneActivityOperatorCommands ? 1 : 0) }
         if self.standaloneActivityBatchOperations { writer.varint(16, self.standaloneActivityBatchOperations ? 1 : 0) }
         if self.standaloneActivityStartDelay { writer.varint(15, self.standaloneActivityStartDelay ? 1 : 0) }
+        if self.pollerAutoscalingAutoEnroll { writer.varint(13, self.pollerAutoscalingAutoEnroll ? 1 : 0) }
         if self.workflowUpdateCallbacks { writer.varint(12, self.workflowUpdateCallbacks ? 1 : 0) }
         if self.standaloneNexusOperation { writer.varint(11, self.standaloneNexusOperation ? 1 : 0) }
         if self.pollerAutoscaling { writer.varint(9, self.pollerAutoscaling ? 1 : 0) }

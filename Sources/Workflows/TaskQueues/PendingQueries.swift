@@ -196,7 +196,7 @@ final class PendingQueries {
             workflowHash: UInt64(run.state.namespace))
         var task = run.workflowTask.queryTaskAnswer(
             token: token.encoded(), query: query.query, hasCache: poller.isSticky)
-        task.pollerScalingDecision = poller.advice(now: dispatcher.now)
+        task.pollerScalingDecision = dispatcher.advice(for: poller, in: dispatcher.queues[poller.key])
         poller.end().respond(task)
         return true
     }

@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralCluster
 import RaftoralEngine
 import RaftoralRouter
+import RaftoralTemporalMessages
 
 /// A worker that waits for a task.
 package final class Poller {
@@ -19,8 +20,8 @@ package final class Poller {
     fileprivate(set) var arrival: Nanoseconds?
     /// An SDK polls for workflow tasks, so the worker may have runs in a cache.
     var mayCache = false
-    /// The poll's task comes from a backlog that more polls would shorten.
-    var isBehind = false
+    /// The poll's task has waited for it.
+    var isLate = false
     /// The encoded `worker_version_capabilities` of the request.
     package var capabilities: [UInt8] = []
 
@@ -50,13 +51,15 @@ package final class Polls {
     private let refusal: String
     private let queue: (TaskQueueKey) -> TaskQueue
     private var queuedCount = 0
+    private var advisor: PollerAdvice
 
     /// - Parameter refusal: follows the number of polls in the message for a poll that exceeds the limit.
     package init(on node: NodeContext, refusal: String, queue: @escaping (TaskQueueKey) -> TaskQueue) {
         (self.refusal, self.node, self.queue) = (refusal, node, queue)
+        advisor = PollerAdvice(pollCountMax: node.limits.node.pollCountMax)
     }
 
-    /// Returns the queue in which the poll waits now, or nil if the poll is refused.
+    /// Returns the queue in which the poll waits now, or nil if the poll has been answered.
     /// - Parameter onCancel: has to call `remove`.
     package func add(_ poller: Poller, onCancel: @escaping () -> Void) -> TaskQueue? {
         guard queuedCount < node.limits.node.pollCountMax else {
@@ -64,6 +67,13 @@ package final class Polls {
             return nil
         }
         let (queue, now) = (queue(poller.key), node.clock.now)
+        // An empty answer makes the worker close a poll. One that ignores advice gets no more of these than it had invitations.
+        if queuedCount >= advisor.budget, queue.pollers.count >= PollerAdvice.sparePollCount,
+            advisor.takeBack(from: poller)
+        {
+            poller.end().respond([])
+            return nil
+        }
         let patience = min(.milliseconds(node.limits.node.pollMilliseconds), poller.call.patience(now: now) ?? .max)
         poller.state.enqueue()
         poller.arrival = now
@@ -78,8 +88,19 @@ package final class Polls {
     package func reserve(in queue: TaskQueue, for delivery: PollState.Delivery) -> Poller? {
         guard let poller = queue.takePoller() else { return nil }
         poller.state.reserve(for: delivery)
+        poller.isLate = false
         queuedCount -= 1
         return poller
+    }
+
+    /// Returns what the poll's task tells a worker with poller autoscaling.
+    /// - Parameter reservedCount: the polls whose tasks are on their way. If these are many, the node is behind and not the workers.
+    package func advice(for poller: Poller, in queue: TaskQueue, hasBacklog: Bool, reservedCount: Int) -> Temporal
+        .PollerScalingDecision?
+    {
+        let isBehind = poller.isBehind(in: queue, hasBacklog: hasBacklog) && reservedCount <= advisor.budget
+        let change = advisor.change(for: poller, isBehind: isBehind, now: node.clock.now)
+        return change == 0 ? nil : .init(pollRequestDeltaSuggestion: change)
     }
 
     func reserveForReclaim(_ poller: Poller) {
@@ -126,6 +147,7 @@ package final class Polls {
     private func expire(_ poller: Poller) {
         poller.timer?.cancel()
         guard poller.state.expire() else { return }
+        _ = advisor.takeBack(from: poller)
         dequeue(poller)
         poller.call.respond([])
     }

@@ -154,7 +154,6 @@ extension TaskDispatcher {
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
                 identity: poller.identity, requestID: requestID(for: poller), version: poller.version.text)
             offered[offer.requestID] = .waiting(poller)
-            poller.isBehind = false
             return offer
         }
     }
@@ -231,11 +230,11 @@ extension TaskDispatcher {
             if poller.state.delivery == .reclaim { task?.queries = [:] }
             // SDKs poll their own queue more while it has a backlog.
             task?.backlogCountHint = Int64(queue?.taskCount ?? 0)
-            if let advice = poller.advice(now: now) { task?.pollerScalingDecision = advice }
+            task?.pollerScalingDecision = advice(for: poller, in: queue)
             answer = task?.encoded()
         } else {
             var task = engine.run(token.run)?.activities.taskAnswer(token)
-            if let advice = poller.advice(now: now) { task?.pollerScalingDecision = advice }
+            task?.pollerScalingDecision = advice(for: poller, in: queue)
             answer = task?.encoded()
         }
         guard let answer else { return false }

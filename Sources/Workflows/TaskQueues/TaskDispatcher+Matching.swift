@@ -31,7 +31,7 @@ extension TaskDispatcher {
         guard let poller = polls.reserve(in: queue, for: .backlog) else { return }
         remove(entry.task, hasLeft: true)
         let age = group.milliseconds - entry.stored.position.dueMilliseconds
-        poller.meetTask(ageMilliseconds: age, of: queue, hasBacklog: !queue.isEmpty)
+        poller.meetTask(ageMilliseconds: age, of: queue, now: now)
         let isHandedOut = handOut(entry, to: poller)
         if isHandedOut || injectedBugs.contains(.keepsDeadTasks) { spend(entry.stored.priority, of: queue) }
         if !isHandedOut { returnToQueue(poller) }

@@ -31,9 +31,7 @@ extension TaskDispatcher {
             }
             var report = QueueReport(
                 name: key.name, isForActivities: key.kind == .activity,
-                holdsTasksBack: versions.contains {
-                    $0.settings?.holdsTasksBack == true || $0.rates.whole.perSecond != nil
-                },
+                holdsTasksBack: versions.contains { $0.holdsTasksBack },
                 workerCount: UInt32(identities.values.count { now < $0 + span }))
             let routed = routing(of: key).map { routing in
                 QueueVersions(

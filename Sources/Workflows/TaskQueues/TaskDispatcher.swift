@@ -3,6 +3,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
+import RaftoralTemporalMessages
 
 /// Brings tasks and workers together. Lives on the leader of the group; what waits is found again in the state store by the next one.
 ///
@@ -235,10 +236,13 @@ package final class TaskDispatcher {
 
     /// Reserves a poll for an offer. Returns nil when tasks wait for workers, or may have to.
     func takeFreePoller(of key: TaskQueueKey) -> Poller? {
-        guard let queue = queues[key], queue.isEmpty, queue.rates.whole.perSecond == nil,
-            queue.settings?.holdsTasksBack != true
-        else { return nil }
+        guard let queue = queues[key], queue.isEmpty, !queue.holdsTasksBack else { return nil }
+        if queue.pollers.isEmpty { queue.lackedPollAt = now }
         return polls.reserve(in: queue, for: .offer)
+    }
+
+    func advice(for poller: Poller, in queue: TaskQueue?) -> Temporal.PollerScalingDecision? {
+        queue.flatMap { polls.advice(for: poller, in: $0, hasBacklog: $0.taskCount > 0, reservedCount: offered.count) }
     }
 
     /// The poll has not got the task for which it was reserved. It waits again, or is answered.

@@ -131,6 +131,8 @@ package final class TaskQueue {
     private(set) var isSticky = false
     /// Of that worker.
     private(set) var stickyVersion = WorkerVersion.unversioned
+    /// When a command that brings a task last found no poll.
+    var lackedPollAt: Nanoseconds = 0
     /// Matches again when the rate allows it.
     var timer: (any ScheduledTimer)?
     package var added = RecentRate()
@@ -147,6 +149,9 @@ package final class TaskQueue {
 
     /// Somebody takes its tasks.
     var isServed: Bool { polledAt > 0 || key.kind == .admission }
+
+    /// A rate or a limit may keep tasks from waiting polls.
+    var holdsTasksBack: Bool { rates.whole.perSecond != nil || settings?.holdsTasksBack == true }
 
     // MARK: - Tasks
 

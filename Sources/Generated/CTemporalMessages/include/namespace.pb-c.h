@@ -45,13 +45,14 @@ struct  Temporal__Api__Namespace__V1__NamespaceInfo__Capabilities
   protobuf_c_boolean poller_autoscaling;
   protobuf_c_boolean standalone_nexus_operation;
   protobuf_c_boolean workflow_update_callbacks;
+  protobuf_c_boolean poller_autoscaling_auto_enroll;
   protobuf_c_boolean standalone_activity_start_delay;
   protobuf_c_boolean standalone_activity_batch_operations;
   protobuf_c_boolean standalone_activity_operator_commands;
 };
 #define TEMPORAL__API__NAMESPACE__V1__NAMESPACE_INFO__CAPABILITIES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&temporal__api__namespace__v1__namespace_info__capabilities__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*

@@ -1,0 +1,14 @@
+import ArgumentParser
+import RaftoralCluster
+
+/// What a node asks of Temporal's workers.
+struct WorkerOptions: ParsableArguments {
+    @Flag(help: "Do not turn on poller autoscaling in workers that have default settings.")
+    var noPollerAutoscaling = false
+
+    var flags: [String] { noPollerAutoscaling ? ["--no-poller-autoscaling"] : [] }
+
+    func apply(to configuration: inout NodeConfiguration) {
+        configuration.enrollsWorkersInAutoscaling = !noPollerAutoscaling
+    }
+}

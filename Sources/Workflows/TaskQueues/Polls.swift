@@ -18,6 +18,8 @@ package final class Poller {
     fileprivate var timer: (any ScheduledTimer)?
     /// The time at which the poll entered its queue.
     fileprivate(set) var arrival: Nanoseconds?
+    /// The time at which the poll gets an empty answer.
+    fileprivate var expiry = Nanoseconds.max
     /// An SDK polls for workflow tasks, so the worker may have runs in a cache.
     var mayCache = false
     /// The poll's task has waited for it.
@@ -52,6 +54,10 @@ package final class Polls {
     private let queue: (TaskQueueKey) -> TaskQueue
     private var queuedCount = 0
     private var advisor: PollerAdvice
+    private lazy var weakTarget = WeakTarget(self)
+
+    /// A poll gets its timer only after up to this time, because most polls of a busy queue end earlier.
+    private static let untimedMilliseconds: UInt64 = 5_000
 
     /// - Parameter refusal: follows the number of polls in the message for a poll that exceeds the limit.
     package init(on node: NodeContext, refusal: String, queue: @escaping (TaskQueueKey) -> TaskQueue) {
@@ -77,7 +83,8 @@ package final class Polls {
         let patience = min(.milliseconds(node.limits.node.pollMilliseconds), poller.call.patience(now: now) ?? .max)
         poller.state.enqueue()
         poller.arrival = now
-        poller.timer = node.clock.schedule(after: patience) { [weak self] in self?.expire(poller) }
+        poller.expiry = now + patience
+        watchExpiry(of: poller, in: queue, now: now)
         poller.call.onCancel = onCancel
         queue.add(poller, now: now)
         queuedCount += 1
@@ -110,12 +117,16 @@ package final class Polls {
 
     /// Queues or answers a reserved poll that has got no task. After `arriveAgain` the caller still holds it.
     package func release(_ poller: Poller) -> PollState.Fallback {
+        let now = node.clock.now
+        if now >= poller.expiry { expire(poller) }
         let fallback = poller.state.release()
         switch fallback {
         case .arriveAgain: break
         case .answerEmpty: poller.call.respond([])
         case .requeue:
-            queue(poller.key).addFirst(poller)
+            let queue = queue(poller.key)
+            queue.addFirst(poller)
+            if poller.timer == nil { watchExpiry(of: poller, in: queue, now: now) }
             queuedCount += 1
         }
         return fallback
@@ -141,6 +152,26 @@ package final class Polls {
         for poller in reserved + queues.flatMap(\.pollers) where poller.workerKey == workerKey { expire(poller) }
         for queue in queues where !queue.pollers.contains(where: { $0.identity == identity }) {
             queue.forgetPoller(identity)
+        }
+    }
+
+    private func watchExpiry(of poller: Poller, in queue: TaskQueue, now: Nanoseconds) {
+        let delay = Nanoseconds.milliseconds(Self.untimedMilliseconds)
+        guard poller.expiry > now + delay else { return startTimer(of: poller, now: now) }
+        guard !queue.hasUntimedPolls else { return }
+        queue.hasUntimedPolls = true
+        _ = node.clock.schedule(after: delay) { [weak weakTarget] in weakTarget?.object.startTimers(in: queue) }
+    }
+
+    private func startTimers(in queue: TaskQueue) {
+        queue.hasUntimedPolls = false
+        let now = node.clock.now
+        for poller in queue.pollers where poller.timer == nil { startTimer(of: poller, now: now) }
+    }
+
+    private func startTimer(of poller: Poller, now: Nanoseconds) {
+        poller.timer = node.clock.schedule(after: poller.expiry - min(poller.expiry, now)) { [weak weakTarget] in
+            weakTarget?.object.expire(poller)
         }
     }
 

@@ -133,6 +133,8 @@ package final class TaskQueue {
     private(set) var stickyVersion = WorkerVersion.unversioned
     /// When a command that brings a task last found no poll.
     var lackedPollAt: Nanoseconds = 0
+    /// `Polls` will soon start the timers of the polls that have none.
+    var hasUntimedPolls = false
     /// Matches again when the rate allows it.
     var timer: (any ScheduledTimer)?
     package var added = RecentRate()

@@ -4,24 +4,11 @@ import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralTemporalMessages
 
-/// A worker that gets a task if the command that it is named in leads to one.
-enum OfferedPoller {
-    case waiting(Poller)
-    /// Nobody knows whether the command was applied, and the worker waits no more, or for something else.
-    case released
-}
-
 // How tasks come to workers: by the command that schedules them when a worker waits already, else through `HandOutBatcher`. The
 // worker is named by the request id of its poll, and gets the task when the entry is applied.
 extension TaskDispatcher {
     /// Commands of one workflow task whose tasks are offered to waiting workers in the same entry.
     private static let offerCountMax = 16
-
-    /// Each command gets a new id. For a forwarded poll it begins with the poll's id, by which the next leader recognizes the poll.
-    private func requestID(for poller: Poller) -> String {
-        let id = node.makeRequestID()
-        return poller.call.callID.isEmpty ? id : PollCopy(poller.call).text + "/" + id
-    }
 
     // MARK: - A task that has waited
 
@@ -38,13 +25,12 @@ extension TaskDispatcher {
             enqueueAgain(entry, mayStick: !poller.isSticky)
             return false
         }
-        let (requestID, isForActivities) = (requestID(for: poller), task.queue.kind != .workflow)
+        let (requestID, isForActivities) = (offered.add(poller, on: node), task.queue.kind != .workflow)
         let offer = TaskOffer(
             queue: isForActivities ? task.queue.name : "", isForActivities: isForActivities,
             isFromStickyQueue: poller.isSticky, identity: poller.identity, requestID: requestID, run: run,
             scheduledEventID: task.position.scheduledEventID, attempt: task.attempt, version: poller.version.text)
         let release = promise(task)
-        offered[requestID] = .waiting(poller)
         batcher.propose(offer, of: cached) { [self] error in
             release?()
             guard hasMissed(requestID, poller, error) else {
@@ -72,8 +58,7 @@ extension TaskDispatcher {
     /// - Parameter orElse: called when the task is over, and the poll still waits.
     func reclaim(_ token: TaskToken, for poller: Poller, orElse: @escaping () -> Void) {
         polls.reserveForReclaim(poller)
-        let requestID = requestID(for: poller)
-        offered[requestID] = .waiting(poller)
+        let requestID = offered.add(poller, on: node)
         group.propose(.reclaimTask(token: token, requestID: requestID)) { [self] result in
             if hasMissed(requestID, poller, result.commandError), result.commandError == nil { orElse() }
         }
@@ -152,8 +137,7 @@ extension TaskDispatcher {
             guard let poller = takeFreePoller(of: key) else { return nil }
             let offer = TaskOffer(
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
-                identity: poller.identity, requestID: requestID(for: poller), version: poller.version.text)
-            offered[offer.requestID] = .waiting(poller)
+                identity: poller.identity, requestID: offered.add(poller, on: node), version: poller.version.text)
             return offer
         }
     }

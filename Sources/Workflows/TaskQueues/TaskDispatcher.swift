@@ -31,7 +31,7 @@ package final class TaskDispatcher {
     /// The term in which this node leads and knows the open tasks; 0 when it does not lead.
     private var term: UInt64 = 0
     /// Workers that may get a task by a command under way, by the request ids of their polls.
-    var offered: [String: OfferedPoller] = [:]
+    var offered = OfferedPollers()
     /// The tasks of forwarded polls. A node forwards a poll again when it loses the answer or the leader.
     var recentTasks = RecentTasks()
     package lazy var workers = WorkerList(limits: node.limits.node)

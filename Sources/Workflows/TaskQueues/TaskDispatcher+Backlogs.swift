@@ -60,24 +60,30 @@ extension TaskDispatcher {
                 heads.append((level, lane, tasks, count))
             }
             return (heads, nextKeys)
-        } completion: { [weak self] (result: Result<([Head], [UTF8Key?]), StorageError>) in
-            let arrivals = queue.arrivals.take() ?? []
-            guard let self, queues[key] === queue else { return }
-            guard queue.generation == generation else { return match(queue) }
-            switch result {
-            case .success(let (heads, nextKeys)):
-                for (place, head) in heads.enumerated() {
-                    take(head, isFound: place >= reading.lanes.count, into: queue)
-                }
-                for (search, next) in zip(reading.searches, nextKeys) {
-                    queue.level(search.level).didSearch(upTo: next)
-                }
-                for task in arrivals where !leavesToStore(.init(task.task, task), queue) { take(task, into: queue) }
-                match(queue)
-            case .failure(let error):
-                watched.insert(key)
-                node.stop(ifFatal: error)
+        } completion: { [weak weakTarget] (result: Result<([Head], [UTF8Key?]), StorageError>) in
+            weakTarget?.object.didRead(result, reading, of: queue, generation: generation)
+        }
+    }
+
+    private func didRead(
+        _ result: Result<([Head], [UTF8Key?]), StorageError>, _ reading: Reading, of queue: TaskQueue, generation: Int
+    ) {
+        let arrivals = queue.arrivals.take() ?? []
+        guard queues[queue.key] === queue else { return }
+        guard queue.generation == generation else { return match(queue) }
+        switch result {
+        case .success(let (heads, nextKeys)):
+            for (place, head) in heads.enumerated() {
+                take(head, isFound: place >= reading.lanes.count, into: queue)
             }
+            for (search, next) in zip(reading.searches, nextKeys) {
+                queue.level(search.level).didSearch(upTo: next)
+            }
+            for task in arrivals where !leavesToStore(.init(task.task, task), queue) { take(task, into: queue) }
+            match(queue)
+        case .failure(let error):
+            watched.insert(queue.key)
+            node.stop(ifFatal: error)
         }
     }
 

@@ -77,7 +77,7 @@ extension TaskDispatcher {
             return group.propose(command, in: namespace, by: principal, completion: completion)
         }
         group.propose(command, offers: offers, in: namespace, by: principal) { [self] result in
-            settle(offers, isKnown: (try? result.get()) != nil)
+            settle(offers, isKnown: result.commandError == nil)
             completion(result)
         }
     }
@@ -113,33 +113,39 @@ extension TaskDispatcher {
     /// The workers who wait for tasks that the command is about to bring. They are in no queue until `settle`.
     private func takeOffers(for command: ExecutionCommand, in name: String) -> [TaskOffer] {
         guard isLeading, let namespace = engine.namespaces[name]?.number else { return [] }
-        func workflowTask(of run: Execution?) -> [TaskQueueKey] {
-            guard let run, run.isRunning, run.kind == .workflow, run.workflowTask.phase == .idle else { return [] }
-            return [stickyQueue(of: run) ?? run.routedWorkflowQueue]
-        }
-        let keys: [TaskQueueKey]
+        var offers: [TaskOffer] = []
         switch command.expectedTasks {
-        case .none: return []
+        case .none: break
         case .firstTask(let kind, let id, let queue):
             let key = TaskQueueKey(namespace, name: queue, kind: kind == .activity ? .activity : .workflow)
-            keys = [destination(key, TaskRoute(workflowID: id, in: name))]
+            addOffer(from: destination(key, TaskRoute(workflowID: id, in: name)), to: &offers)
         case .workflowTask(let execution):
-            keys = workflowTask(
-                of: engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? "", in: namespace))
-        case .nextWorkflowTask(let run): keys = workflowTask(of: engine.run(run))
+            let run = engine.run(workflowID: execution?.workflowID ?? "", runID: execution?.runID ?? "", in: namespace)
+            addOffer(forTaskOf: run, to: &offers)
+        case .nextWorkflowTask(let run): addOffer(forTaskOf: engine.run(run), to: &offers)
         case .activities(let run, let commands):
-            keys = commands.compactMap { $0.neededQueue }.prefix(Self.offerCountMax).map {
-                destination(
-                    TaskQueueKey(namespace, name: $0, kind: .activity), engine.run(run)?.version.route ?? .init())
+            var count = 0
+            for place in commands.indices where count < Self.offerCountMax {
+                guard let queue = commands[place].neededQueue else { continue }
+                count += 1
+                let key = TaskQueueKey(namespace, name: queue, kind: .activity)
+                addOffer(from: destination(key, engine.run(run)?.version.route ?? .init()), to: &offers)
             }
         }
-        return keys.compactMap { key in
-            guard let poller = takeFreePoller(of: key) else { return nil }
-            let offer = TaskOffer(
+        return offers
+    }
+
+    private func addOffer(forTaskOf run: Execution?, to offers: inout [TaskOffer]) {
+        guard let run, run.isRunning, run.kind == .workflow, run.workflowTask.phase == .idle else { return }
+        addOffer(from: stickyQueue(of: run) ?? run.routedWorkflowQueue, to: &offers)
+    }
+
+    private func addOffer(from key: TaskQueueKey, to offers: inout [TaskOffer]) {
+        guard let poller = takeFreePoller(of: key) else { return }
+        offers.append(
+            TaskOffer(
                 queue: key.name, isForActivities: key.kind == .activity, isFromStickyQueue: poller.isSticky,
-                identity: poller.identity, requestID: offered.add(poller, on: node), version: poller.version.text)
-            return offer
-        }
+                identity: poller.identity, requestID: offered.add(poller, on: node), version: poller.version.text))
     }
 
     /// The command has been applied, or nobody knows. Workers who got nothing wait on.
@@ -154,8 +160,8 @@ extension TaskDispatcher {
     /// The command may be applied yet, if it ever is: as long as a leader looks for what became of it.
     private func abandonOffer(_ requestID: String) {
         offered[requestID] = .released
-        _ = node.clock.schedule(after: .seconds(60)) { [weak self] in
-            if case .released? = self?.offered[requestID] { self?.offered[requestID] = nil }
+        _ = node.clock.schedule(after: .seconds(60)) { [weak weakTarget] in
+            if case .released? = weakTarget?.object.offered[requestID] { weakTarget?.object.offered[requestID] = nil }
         }
     }
 
@@ -184,7 +190,7 @@ extension TaskDispatcher {
         for queue in queues.values {
             let waiting = queue.pollers.first { $0.call.callID == poll.id && $0.call.copy >= poll.copy }
             guard let poller = waiting else { continue }
-            return reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
+            return reclaim(token, for: poller) { [weak weakTarget] in weakTarget?.object.pollAgain(poller) }
         }
         recentTasks.add(token, of: poll, now: now)
     }
@@ -199,14 +205,16 @@ extension TaskDispatcher {
 
     /// False: the task is over.
     private func give(_ token: TaskToken, to poller: Poller) -> Bool {
-        let (queue, now) = (queues[poller.key], now)
+        let (queue, now) = (existingQueue(poller.key), now)
         let answer: [UInt8]?
         if poller.key.kind == .workflow {
             var task = workflowTaskAnswer(token, hasCache: poller.isSticky)
             if token.run < engine.rewoundIndex, task != nil, let run = engine.run(token.run),
                 staleCaches.evicts(
                     run, from: poller,
-                    resume: { [weak self] in self?.proposeUntilApplied(.returnWorkflowTask(token: token)) })
+                    resume: { [weak weakTarget] in
+                        weakTarget?.object.proposeUntilApplied(.returnWorkflowTask(token: token))
+                    })
             {
                 return true
             }
@@ -224,7 +232,7 @@ extension TaskDispatcher {
         guard let answer else { return false }
         queue?.dispatched.count(now: now)
         if poller.state.delivery == .offer { queue?.added.count(now: now) }
-        if isLeading {
+        if isLeading, !poller.call.callID.isEmpty {
             // One answer has one task: the worker has not heard of the other, which a former leader handed out.
             let poll = PollCopy(poller.call)
             if let other = recentTasks.take(poll), other != token { requeue(other) }

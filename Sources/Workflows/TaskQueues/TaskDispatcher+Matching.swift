@@ -22,8 +22,8 @@ extension TaskDispatcher {
         queue.timer = nil
         guard wakeAt < .max else { return }
         queue.timer = node.clock.schedule(after: wakeAt - min(wakeAt, now) + delay(of: queue)) {
-            [weak self, weak queue] in
-            if let queue { self?.match(queue) }
+            [weak weakTarget, weak queue] in
+            if let queue { weakTarget?.object.match(queue) }
         }
     }
 
@@ -86,7 +86,7 @@ extension TaskDispatcher {
 
     /// The task counts for the limits of its queue until the returned function is called.
     func promise(_ task: StoredTask) -> (() -> Void)? {
-        guard let queue = queues[destination(of: task)],
+        guard let queue = existingQueue(destination(of: task)),
             queue.settings?.isLimited == true || queue.key.kind == .admission
         else {
             return nil
@@ -134,11 +134,11 @@ extension TaskDispatcher {
     private func admit(_ entry: TaskQueue.Entry, of queue: TaskQueue) {
         remove(entry.task, hasLeft: true)
         let release = promise(entry.stored)
-        group.propose(.admit(run: entry.stored.position.run)) { [weak self] result in
+        group.propose(.admit(run: entry.stored.position.run)) { [weak weakTarget] result in
             release?()
-            guard let self, queues[queue.key] === queue else { return }
-            if (try? result.get()) != .done { enqueueAgain(entry, mayStick: false, isFirst: true) }
-            if case .success = result { match(queue) }
+            guard let tasks = weakTarget?.object, tasks.queues[queue.key] === queue else { return }
+            if (try? result.get()) != .done { tasks.enqueueAgain(entry, mayStick: false, isFirst: true) }
+            if case .success = result { tasks.match(queue) }
         }
     }
 }

@@ -25,7 +25,7 @@ extension TaskDispatcher {
 
     /// The queues in memory of all versions of the task queue, and of its workers without a version.
     func versions(of queue: TaskQueueKey) -> [TaskQueue] {
-        ([.unversioned] + (routing(of: queue)?.members ?? [])).compactMap { queues[queue.of($0)] }
+        ([.unversioned] + (routing(of: queue)?.members ?? [])).compactMap { existingQueue(queue.of($0)) }
     }
 
     /// Versions that share a rate take turns: the one that has waited longest wakes first.

@@ -14,6 +14,8 @@ package final class TaskDispatcher {
     package let group: any Group
     private let machine: EngineMachine
     private(set) var queues: [TaskQueueKey: TaskQueue] = [:]
+    /// The queues that were looked up last, by `TaskQueueKey.slot`. A workflow looks up the same few a dozen times.
+    private var recentQueues = [TaskQueue?](repeating: nil, count: TaskQueueKey.slotCount)
     /// The tasks that wait in memory, in one queue each.
     private(set) var entries: [QueuedTask: TaskQueue.Entry] = [:]
     /// Queues to check on the next tick: sticky queues with tasks, and queues in which a task's proposal failed.
@@ -38,6 +40,7 @@ package final class TaskDispatcher {
     private(set) lazy var queries = PendingQueries(node: node, dispatcher: self)
     var carriedQueries: CarriedQueries
     private(set) lazy var staleCaches = StaleCaches(self)
+    private(set) lazy var weakTarget = WeakTarget(self)
     let batcher: HandOutBatcher
     let startedAt: Nanoseconds
 
@@ -92,6 +95,7 @@ package final class TaskDispatcher {
             queue.timer?.cancel()
             for entry in queue.entries { remove(entry.task) }
             queues[queue.key] = nil
+            recentQueues[queue.key.slot] = nil
         }
         return calls
     }
@@ -164,19 +168,27 @@ package final class TaskDispatcher {
     /// The queue of the worker that has the run in its cache, as long as that worker polls and no more urgent task waits for it.
     func stickyQueue(of run: Execution) -> TaskQueueKey? {
         guard let name = run.workflowTask.sticky?.workerTaskQueue?.name, !name.isEmpty,
-            entries.isEmpty || queues[run.routedWorkflowQueue]?.hasTasks(moreUrgentThan: run.priority().level) != true
+            entries.isEmpty
+                || existingQueue(run.routedWorkflowQueue)?.hasTasks(moreUrgentThan: run.priority().level) != true
         else { return nil }
         let key = TaskQueueKey(run.state.namespace, name: name, kind: .workflow)
-        let isPolled = isPolled(key, within: .milliseconds(node.limits.node.stickyQueueMilliseconds))
-        return isPolled && queues[key]?.stickyVersion == run.version.ofNextTask ? key : nil
+        guard let queue = existingQueue(key), queue.stickyVersion == run.version.ofNextTask else { return nil }
+        return queue.isPolled(within: .milliseconds(node.limits.node.stickyQueueMilliseconds), now: now) ? key : nil
     }
 
     func isPolled(_ key: TaskQueueKey, within span: Nanoseconds) -> Bool {
         queues[key]?.isPolled(within: span, now: now) == true
     }
 
+    func existingQueue(_ key: TaskQueueKey) -> TaskQueue? {
+        let slot = key.slot
+        if let queue = recentQueues[slot], queue.key == key { return queue }
+        recentQueues[slot] = queues[key]
+        return recentQueues[slot]
+    }
+
     func queue(_ key: TaskQueueKey) -> TaskQueue {
-        if let queue = queues[key] { return queue }
+        if let queue = existingQueue(key) { return queue }
         let queue = TaskQueue(key, isUnread: !knowsAllQueues)
         if let other = versions(of: key).first { queue.rates = other.rates }
         queue.settings = engine.settings(of: key)
@@ -219,11 +231,15 @@ package final class TaskDispatcher {
 
     func poll(_ poller: Poller, ratePerSecond: Double? = nil) {
         guard !poller.call.isCancelled else { return }
-        if let token = recentTasks.take(PollCopy(poller.call)) {
-            return reclaim(token, for: poller) { [weak self] in self?.release(poller, ratePerSecond: ratePerSecond) }
+        let copy = PollCopy(poller.call)
+        if let token = recentTasks.take(copy) {
+            return reclaim(token, for: poller) { [weak weakTarget] in
+                weakTarget?.object.release(poller, ratePerSecond: ratePerSecond)
+            }
         }
-        guard isLeading, !recentTasks.isOutdated(PollCopy(poller.call)) else { return poller.end().sendToLeader() }
-        guard let queue = polls.add(poller, onCancel: { [weak self] in self?.pollerLeft(poller) }) else { return }
+        guard isLeading, !recentTasks.isOutdated(copy) else { return poller.end().sendToLeader() }
+        guard let queue = polls.add(poller, onCancel: { [weak weakTarget] in weakTarget?.object.pollerLeft(poller) })
+        else { return }
         if poller.key.kind == .activity { queue.rates.whole.set(ratePerSecond, now: now) }
         match(queue)
     }
@@ -236,7 +252,7 @@ package final class TaskDispatcher {
 
     /// Reserves a poll for an offer. Returns nil when tasks wait for workers, or may have to.
     func takeFreePoller(of key: TaskQueueKey) -> Poller? {
-        guard let queue = queues[key], queue.isEmpty, !queue.holdsTasksBack else { return nil }
+        guard let queue = existingQueue(key), queue.isEmpty, !queue.holdsTasksBack else { return nil }
         if queue.pollers.isEmpty { queue.lackedPollAt = now }
         return polls.reserve(in: queue, for: .offer)
     }
@@ -251,7 +267,7 @@ package final class TaskDispatcher {
         guard isLeading else { return poller.end().sendToLeader() }
         // An entry of a former leader may have handed it a task while it was reserved.
         guard let token = recentTasks.take(PollCopy(poller.call)) else { return release(poller) }
-        reclaim(token, for: poller) { [weak self] in self?.pollAgain(poller) }
+        reclaim(token, for: poller) { [weak weakTarget] in weakTarget?.object.pollAgain(poller) }
     }
 
     private func release(_ poller: Poller, ratePerSecond: Double? = nil) {
@@ -328,9 +344,11 @@ package final class TaskDispatcher {
 
     /// Proposes a command until it is applied or another node leads. Applied a second time it does nothing.
     func proposeUntilApplied(_ command: ExecutionCommand) {
-        group.propose(command) { [weak self] result in
-            guard case .failure = result, let self, node.phase == .running else { return }
-            _ = node.clock.schedule(after: .milliseconds(200)) { [weak self] in self?.proposeUntilApplied(command) }
+        group.propose(command) { [weak weakTarget] result in
+            guard case .failure = result, let node = weakTarget?.object.node, node.phase == .running else { return }
+            _ = node.clock.schedule(after: .milliseconds(200)) { [weak weakTarget] in
+                weakTarget?.object.proposeUntilApplied(command)
+            }
         }
     }
 }

@@ -32,6 +32,11 @@ package struct TaskQueueKey: Hashable, Comparable {
 
     package var name: String { bytes.text }
 
+    static var slotCount: Int { 16 }
+
+    /// A number that costs no hashing, and that mostly differs between the queues of one worker.
+    var slot: Int { (2 &* bytes.text.utf8.count &+ Int(kind.rawValue)) & (Self.slotCount - 1) }
+
     package func of(_ version: WorkerVersion) -> Self {
         var key = self
         key.version = version
@@ -127,6 +132,7 @@ package final class TaskQueue {
     /// When a worker last polled, and which ones do.
     package var polledAt: Nanoseconds = 0
     private(set) var identities: [String: (time: Nanoseconds, capabilities: [UInt8])] = [:]
+    private var lastIdentity: String?
     /// It is the queue of one worker.
     private(set) var isSticky = false
     /// Of that worker.
@@ -228,9 +234,14 @@ package final class TaskQueue {
     // MARK: - Pollers
 
     func add(_ poller: Poller, now: Nanoseconds) {
+        // Under load, one worker sends many polls in a turn.
+        let isListed =
+            polledAt == now && lastIdentity?.isExactly(poller.identity) == true && poller.capabilities.isEmpty
         pollers.append(poller)
         (polledAt, isSticky) = (now, poller.isSticky)
         if isSticky { stickyVersion = poller.version }
+        guard !isListed else { return }
+        lastIdentity = poller.identity
         if identities.count >= Self.identityCountMax, identities[poller.identity] == nil { return }
         identities[poller.identity] = (now, poller.capabilities)
     }
@@ -253,5 +264,5 @@ package final class TaskQueue {
 
     func forgetPollers(before time: Nanoseconds) { identities = identities.filter { $0.value.time >= time } }
 
-    func forgetPoller(_ identity: String) { identities[identity] = nil }
+    func forgetPoller(_ identity: String) { (identities[identity], lastIdentity) = (nil, nil) }
 }

@@ -64,7 +64,9 @@ extension TemporalService {
         var completion = request
         completion.taskToken = []
         completion.namespace = ""
-        for place in completion.commands.indices { completion.commands[place].shortenDurations() }
+        for place in request.commands.indices where request.commands[place].hasLongDurations {
+            completion.commands[place].shortenDurations()
+        }
         let command = ExecutionCommand.CompleteWorkflowTask(
             token: token, request: completion, functions: functions(startedBy: completion.commands, call))
         execute(.completeWorkflowTask(command), for: call) { result in

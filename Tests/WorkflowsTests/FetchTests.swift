@@ -1,5 +1,4 @@
 import RaftoralBase
-import RaftoralEngineMessages
 import RaftoralStorage
 import RaftoralTemporalMessages
 import XCTest
@@ -12,12 +11,7 @@ final class FetchTests: XCTestCase {
     private func makeStoredRuns() throws -> (TestGroup, [RunName]) {
         let group = try makeGroup { $0.workflow.cachedRunCountMax = 0 }
         let ids = (0..<37).map { "w\($0)" }
-        for id in ids {
-            var request = Temporal.StartWorkflowExecutionRequest(
-                workflowID: id, workflowType: .init(name: "t"), taskQueue: .init(name: "q"))
-            request.workflowRunTimeout = .init(seconds: 60)
-            group.propose(.start(.init(request: request, runID: "run-" + id))) { _ in }
-        }
+        for id in ids { group.start(id) { $0.workflowRunTimeout = .init(milliseconds: 60_000) } }
         group.save()
         XCTAssertEqual(group.engine.cache.count, 0)
         return (group, ids.map { .newest(0, UTF8Key($0)) })

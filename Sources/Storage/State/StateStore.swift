@@ -328,7 +328,8 @@ package final class StateStore {
         let isRead = fetches.runningCount + scans.runningCount > 0
         if !(isRead && writes.waiting.first?.needsFileAlone == true) { start(writes) }
         guard adoptionCount == 0 else { return }
-        start(fetches)
+        // A checkpoint may need a moment without readers, which overlapping reads would never give it.
+        if !isCheckpointing || fetches.runningCount == 0 { start(fetches) }
         guard isClosed || !isCheckpointing && journalByteCount < file.limits.journalByteCountMax else { return }
         while let scan = scanLine.next() { scans.waiting.append((false, scan)) }
         start(scans)

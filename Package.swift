@@ -7,7 +7,7 @@ let imports: KeyValuePairs = [
     "Base": "Glibc",
     "Telemetry": "Logging Synchronization",
     "Raft": "DequeModule",
-    "Storage": "Raft CSQLite CChecksum DequeModule Glibc",
+    "Storage": "Raft CSQLite CChecksum CZstd DequeModule Glibc",
     "StorageTesting": "Storage",
     "Transport": "CNGHTTP2 CHTTPParser COpenSSLShims CZlib DequeModule Glibc",
     "Reactor": "CUV CUVShims CCurlShims DequeModule HeapModule Glibc Synchronization",

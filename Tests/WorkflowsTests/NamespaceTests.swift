@@ -40,7 +40,7 @@ final class NamespaceTests: XCTestCase {
             group.beginBatch(endingWith: "UPDATE stored_bytes SET count = count - 1 WHERE \(rows)")
             group.commit()
             try group.restart()
-            let byteCount = try group.number("SELECT sum(length(events)) FROM run_events")
+            let byteCount = try group.number("SELECT sum(history_bytes) FROM run_states")
             XCTAssertEqual(group.engine.namespaces.standard.storedByteCount, byteCount + error)
         }
     }

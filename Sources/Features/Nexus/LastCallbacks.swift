@@ -73,20 +73,21 @@ final class LastCallbacks {
             AND instr(state, CAST('://' AS BLOB)) AND namespace =
             """
         var (last, deletions): (LogIndex?, [ExecutionCommand]) = (nil, [])
-        try database.each(
+        try database.eachState(
             "\(runs) ?2 UNION ALL \(runs) ?3 ORDER BY run LIMIT \(lastCallbackRunCountMax)",
             [.index(first), .int(namespace), .int(RunKind.activity.section(of: namespace))]
-        ) { row in
-            last = LogIndex(row.number(0))
-            guard let state = try? ExecutionState(stored: row.bytes(1)),
+        ) { run, state in
+            last = run
+            guard let state,
                 state.callbacks.contains(where: { $0.state == .standby || $0.state == .scheduled })
-            else { return }
+            else { return true }
             let id = state.request.workflowID
             if state.kind == .activity {
                 deletions.append(.deleteStandaloneActivity(request: .init(activityID: id, runID: state.runID)))
             } else {
                 deletions.append(.delete(execution: .init(workflowID: id, runID: state.runID)))
             }
+            return true
         }
         return (last, deletions)
     }
@@ -109,13 +110,14 @@ final class LastCallbacks {
         -> (count: Int, hasCallers: Bool)
     {
         var (count, hasCallers) = (0, false)
-        try database.each(
-            "SELECT state FROM run_states INDEXED BY states_by_deadline WHERE due_ms IS NOT NULL AND status != 1 AND namespace IN (?, ?)",
+        try database.eachState(
+            "SELECT run, state FROM run_states INDEXED BY states_by_deadline WHERE due_ms IS NOT NULL AND status != 1 AND namespace IN (?, ?)",
             [.int(namespace), .int(RunKind.activity.section(of: namespace))]
-        ) { row in
-            guard let state = try? ExecutionState(stored: row.bytes(0)) else { return }
+        ) { _, state in
+            guard let state else { return true }
             count += state.callbacks.count { $0.dueAttempt?.number == 1 }
             for message in state.undeliveredMessages { if case .completion = message.content { hasCallers = true } }
+            return true
         }
         return (count, hasCallers)
     }

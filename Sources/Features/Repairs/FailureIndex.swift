@@ -49,7 +49,8 @@ private struct RunEnding {
 
     init?(of run: LogIndex, _ state: ExecutionState, _ database: StateDatabase) throws(StorageError) {
         let sql = "SELECT events FROM run_events WHERE run = ? ORDER BY first_event DESC LIMIT 1"
-        let bytes = try database.first(sql, [.index(run)]) { $0.bytes(0) }
+        let stored = try database.first(sql, [.index(run)]) { $0.bytes(0) }
+        let bytes = try database.unpacked(stored ?? [], of: run)
         var failure = RunFailure(runID: state.runID, workflowID: state.request.workflowID, resetRunID: state.resetRunID)
         var (title, detail, pattern, nextRunID) = ("The workflow failed", "", "", "")
         switch EventLog(bytes ?? [])?.last {

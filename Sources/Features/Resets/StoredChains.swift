@@ -30,13 +30,15 @@ struct StoredChains: Sendable {
     ) throws(StorageError) -> ExecutionState? {
         let rows = try database.statement(
             """
-            SELECT state FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ? AND closed_ms >= ?
+            SELECT run, state FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ? AND closed_ms >= ?
             ORDER BY closed_ms \(direction), run \(direction)
             """)
         try rows.bind([.int(namespace), .text(workflowID), .integer(milliseconds)])
         defer { rows.reset() }
         while try rows.step() {
-            if let state = try? ExecutionState(stored: rows.bytes(0)), isWanted(state) { return state }
+            if let state = try database.state(rows.bytes(1), of: LogIndex(rows.number(0))), isWanted(state) {
+                return state
+            }
         }
         return nil
     }

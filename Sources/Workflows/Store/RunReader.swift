@@ -41,9 +41,10 @@ package struct RunReader {
     }
 
     /// Without events, from a row that begins with `columns`.
-    package func run(from row: StateStatement) throws(ImpossibleContent) -> Execution {
+    package func run(from row: StateStatement) throws -> Execution {
         let id = RunID(group: group, index: LogIndex(row.number(0)))
-        guard let state = try? ExecutionState(stored: row.bytes(3)), row.integer(1) >= 0, row.integer(1) < .max else {
+        guard let state = try database.state(row.bytes(3), of: id.index), row.integer(1) >= 0, row.integer(1) < .max
+        else {
             throw ImpossibleContent("the state of run \(id) cannot be decoded")
         }
         return Execution(of: state, id: id, eventCount: row.integer(1), historyByteCount: Int(row.integer(2)))
@@ -52,7 +53,9 @@ package struct RunReader {
     /// Returns nil if the store lacks the run, and a failure if its state cannot be decoded.
     package func runWithoutEvents(_ index: LogIndex) throws(StorageError) -> Result<Execution, any Error>? {
         let sql = "SELECT \(Self.columns) FROM run_states WHERE run = ?"
-        return try database.first(sql, [.index(index)]) { row in Result { try run(from: row) } }
+        let result = try database.first(sql, [.index(index)]) { row in Result { try run(from: row) } }
+        if case .failure(let error)? = result, let error = error as? StorageError { throw error }
+        return result
     }
 
     /// A run of a workflow of this namespace, without events. Either id may be empty, and that of the run may be of either API.
@@ -78,8 +81,10 @@ package struct RunReader {
         } else {
             // A worker that has the run in its cache gets the events after its last task.
             let unseen = run.isRunning ? run.workflowTask.previousStartedEventID + 1 : 0
+            var budget = RowPacker.packedHistoryByteCountMax
             for id in run.neededEventIDs.ordered() where id > pieces.last?.lastID ?? 0 {
-                pieces += try events(of: index, from: id, byteCountMax: id == unseen ? byteCountMax : 0)
+                pieces += try events(
+                    of: index, from: id, byteCountMax: id == unseen ? byteCountMax : 0, isBackwards: false, &budget)
             }
         }
         try run.load(pieces)
@@ -89,6 +94,14 @@ package struct RunReader {
     /// The row that has the event, and further ones until they have `byteCountMax` bytes.
     package func events(of run: LogIndex, from id: Int64, byteCountMax: Int, isBackwards: Bool = false) throws
         -> [EventLog.Piece]
+    {
+        var budget = RowPacker.packedHistoryByteCountMax
+        return try events(of: run, from: id, byteCountMax: byteCountMax, isBackwards: isBackwards, &budget)
+    }
+
+    /// - Parameter budget: the bytes that unpacking may still add.
+    private func events(of run: LogIndex, from id: Int64, byteCountMax: Int, isBackwards: Bool, _ budget: inout Int)
+        throws -> [EventLog.Piece]
     {
         let sql =
             isBackwards
@@ -102,12 +115,15 @@ package struct RunReader {
         defer { rows.reset() }
         var (pieces, byteCount): ([EventLog.Piece], Int) = ([], 0)
         while byteCount <= byteCountMax, try rows.step() {
-            guard (1..<1 << 40).contains(rows.integer(0)),
-                let piece = EventLog.Piece(firstID: rows.integer(0), rows.bytes(1))
+            let stored = rows.bytes(1)
+            guard (1..<1 << 40).contains(rows.integer(0)), let bytes = try database.unpacked(stored, of: run),
+                bytes.count - stored.count <= budget,
+                let piece = EventLog.Piece(firstID: rows.integer(0), bytes)
             else {
                 throw ImpossibleContent("the history of run \(run) is malformed")
             }
             pieces.append(piece)
+            budget -= bytes.count - stored.count
             byteCount += piece.bytes.count
         }
         return pieces

@@ -12,6 +12,9 @@ struct RunSalvage {
 
     /// Copies each run that can be read whole. The table and two of its indexes each say which runs there are.
     func copy(from source: StateDatabase) throws(StorageError) {
+        // The version decides whether rows are packed, and plain ones might not fit on the disk.
+        let version = try source.number("PRAGMA user_version")
+        if version > EngineTables.schemaVersionOfLevel7 { try target.run("PRAGMA user_version = \(version)") }
         var all = ChunkedSortedSet<UInt64>()
         for list in ["NOT INDEXED", "INDEXED BY states_by_end", "INDEXED BY states_by_run_id"] {
             try Self.eachReadable("SELECT run FROM run_states \(list)", in: source) { _ = all.insert($0.number(0)) }
@@ -122,11 +125,12 @@ struct RunSalvage {
 
     private func hasBorrower(_ parent: Execution) throws(StorageError) -> Bool {
         var isFound = false
-        try target.each(
-            "SELECT state FROM run_states WHERE namespace = ? AND parent_id = ? AND (status = 1 OR due_ms IS NOT NULL)",
+        try target.eachState(
+            "SELECT run, state FROM run_states WHERE namespace = ? AND parent_id = ? AND (status = 1 OR due_ms IS NOT NULL)",
             [.int(parent.state.namespace), .text(parent.state.request.workflowID)]
-        ) { row in
-            if (try? ExecutionState(stored: row.bytes(0)))?.hasBorrowedSlot(of: parent) == true { isFound = true }
+        ) { _, state in
+            isFound = state?.hasBorrowedSlot(of: parent) == true
+            return !isFound
         }
         return isFound
     }

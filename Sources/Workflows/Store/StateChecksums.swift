@@ -4,7 +4,7 @@ import RaftoralMessages
 import RaftoralStorage
 
 /// Checksums of a part of a store, which are equal on all replicas at one index. They leave out what depends on a node's batches: how
-/// events are divided into rows, and expired runs that are not deleted yet.
+/// events are divided into rows, how rows are packed, and expired runs that are not deleted yet.
 struct StateChecksums: Sendable {
     /// Runs that `raftoral cluster verify` compares at one index. The state store writes nothing while it reads them.
     static let verifiedRunCountMax = 10_000
@@ -47,26 +47,23 @@ struct StateChecksums: Sendable {
     private func addRuns(to result: inout GetChecksumsResponse, _ database: StateDatabase) throws(StorageError) {
         let rows = try database.prepare(
             """
-            SELECT run, namespace, workflow_id, run_id, status != 1 AND due_ms IS NULL, closed_ms, length(state),
-            state, type, status, event_count, history_bytes FROM run_states WHERE run > ? ORDER BY run
+            SELECT run, namespace, workflow_id, run_id, status != 1 AND due_ms IS NULL, closed_ms,
+            type, status, event_count, history_bytes FROM run_states WHERE run > ? ORDER BY run
             """, [.integer(Int64(clamping: after.rawValue))])
         defer { rows.reset() }
         var (count, byteCount, nameByteCount) = (0, 0, 0)
         while result.lastIndex == 0, try rows.step() {
             let index = LogIndex(rows.number(0))
-            (count, byteCount) = (count + 1, byteCount + Int(rows.integer(6)))
+            count += 1
             if let space = namespaces[RunSection(clamping: rows.integer(1)).namespace],
                 rows.integer(4) == 0 || rows.integer(5) >= space.expiry
             {
                 var run = RunChecksum(
                     index: index, namespaceName: space.name, workflowID: rows.text(2), uuid: rows.text(3),
                     state: rows.checksum)
-                let sql = "SELECT events FROM run_events WHERE run = ? ORDER BY first_event"
-                try database.each(sql, [.index(index)]) { row in
-                    let events = row.bytes(0)
-                    run.history = StateFiles.checksumOf(events, continuing: run.history)
-                    byteCount += events.count
-                }
+                byteCount += try add("SELECT state FROM run_states WHERE run = ?", of: index, to: &run.state, database)
+                let events = "SELECT events FROM run_events WHERE run = ? ORDER BY first_event"
+                byteCount += try add(events, of: index, to: &run.history, database)
                 nameByteCount += space.name.utf8.count + run.workflowID.utf8.count + run.uuid.utf8.count
                 result.runs.append(run)
             }
@@ -76,6 +73,24 @@ struct StateChecksums: Sendable {
                 result.lastIndex = index
             }
         }
+    }
+
+    /// Returns the number of plain bytes. A malformed row counts as it is stored, and so shows as a difference.
+    private func add(_ sql: String, of run: LogIndex, to checksum: inout UInt32, _ database: StateDatabase)
+        throws(StorageError) -> Int
+    {
+        let rows = try database.statement(sql)
+        try rows.bind([.index(run)])
+        defer { rows.reset() }
+        var (byteCount, budget) = (0, RowPacker.packedHistoryByteCountMax)
+        while budget >= 0, try rows.step() {
+            let stored = rows.bytes(0)
+            let bytes = try database.unpacked(stored, of: run) ?? stored
+            checksum = StateFiles.checksumOf(bytes, continuing: checksum)
+            byteCount += bytes.count
+            budget -= bytes.count - stored.count
+        }
+        return byteCount
     }
 }
 

@@ -18,6 +18,8 @@ public final class UnaryCall: ServerCall {
     /// The request of a read that may still have to run again.
     private var repeatable: [UInt8]?
     private var isPostponed = false
+    /// The turn whose budget the answer has been counted for.
+    private var answerTurn: UInt64 = 0
     /// The handler runs for the second time.
     package private(set) var isRepeated = false
 
@@ -46,16 +48,18 @@ public final class UnaryCall: ServerCall {
 
     /// Returns true if there is no room for such an answer now. The handler then forgets the call, and gets it again later.
     package func postpones(answerByteCount byteCount: Int) -> Bool {
-        guard byteCount > WireLimits.callOverheadByteCount, answer == .nothing, let message = repeatable.take(),
+        guard byteCount > WireLimits.callOverheadByteCount, answer == .nothing, let message = repeatable,
             let connection,
             case .unary(let handler) = route.kind
         else { return isPostponed }
         if connection.unread.admitsRead(on: connection),
-            context.budgets.answering.takeAnySize(byteCount, turn: context.turnNumber)
+            answerTurn == context.turnNumber
+                || context.budgets.answering.takeAnySize(byteCount, turn: context.turnNumber)
         {
+            answerTurn = context.turnNumber
             return false
         }
-        (isPostponed, onCancel) = (true, nil)
+        (isPostponed, repeatable, onCancel) = (true, nil, nil)
         context.counters.postponedReadCount += 1
         let read = Reservation(byteCount: byteCount) { [self] in
             (isPostponed, isRepeated) = (false, true)

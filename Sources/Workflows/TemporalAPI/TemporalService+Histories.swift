@@ -66,10 +66,12 @@ extension TemporalService {
         let first = max(1, first)
         guard request.historyEventFilterType == .closeEvent || run.history.has(first) && run.history.has(first + 1)
         else {
+            if call.postpones(answerByteCount: min(run.history.byteCount, Execution.pageByteCountMax)) { return true }
             runs.withEvents(of: run, from: first, for: call) { page(request, run, first, call).map(call.respond) }
             return true
         }
-        return page(request, run, first, call).map(call.respond) != nil
+        return call.postpones(answerByteCount: run.pageByteCount(request, from: first))
+            || page(request, run, first, call).map(call.respond) != nil
     }
 
     /// Nil: there is nothing yet, and the reader waits.
@@ -118,6 +120,17 @@ extension TemporalService {
 }
 
 extension Execution {
+    /// About the size of the answer, without building it. It is 0 while the reader has to wait.
+    fileprivate func pageByteCount(_ request: Temporal.GetWorkflowExecutionHistoryRequest, from first: Int64) -> Int {
+        if request.historyEventFilterType == .closeEvent {
+            return isRunning ? 0 : history.slice(from: history.count, through: history.count).count
+        }
+        guard first <= history.count else { return 0 }
+        let countMax = request.maximumPageSize > 0 ? Int(request.maximumPageSize) : Self.pageEventCountMax
+        let last = history.pageEnd(from: first, countMax: countMax, byteCountMax: Self.pageByteCountMax)
+        return history.slice(from: first, through: last).count
+    }
+
     /// The pending task repeats one that failed, or only brings updates. Its events may never be stored.
     fileprivate var hasTransientTask: Bool { workflowTask.pending?.isTransient ?? false }
 

@@ -159,8 +159,10 @@ final class TLSConnection: Connection, ConnectionHandler {
         guard !isDeliveryPostponed, phase == .open else { return }
         isDeliveryPostponed = true
         _ = clock.schedule(after: 0) { [weak self] in
-            self?.isDeliveryPostponed = false
-            self?.deliver()
+            guard let self else { return }
+            isDeliveryPostponed = false
+            deliver()
+            if transport.isReadingPaused, !isReadingPaused { transport.isReadingPaused = false }
         }
     }
 
@@ -199,8 +201,8 @@ final class TLSConnection: Connection, ConnectionHandler {
     var isReadingPaused = false {
         didSet {
             guard isReadingPaused != oldValue else { return }
-            transport.isReadingPaused = isReadingPaused
-            if !isReadingPaused { deliverLater() }
+            // What has arrived is handed over first. Otherwise it would pile up for a handler that pauses in every turn.
+            if isReadingPaused || phase != .open { transport.isReadingPaused = isReadingPaused } else { deliverLater() }
         }
     }
 

@@ -139,3 +139,17 @@ def test_a_node_that_joins_catches_up_with_large_commands(nodes, processes):
             return None
 
     assert len(wait_for("it has caught up", description).pending_activities) == 8
+
+
+def test_many_large_calls_at_once_all_succeed(nodes):
+    stub = service(nodes["follower"])
+    requests = [start_request(f"many-{number}") for number in range(24)]
+    for number, request in enumerate(requests):
+        request.input.payloads.add(data=bytes([number]) * 1_000_000)
+    kinds = [grpc.Compression.NoCompression, grpc.Compression.Gzip] * 12
+    starts = [stub.StartWorkflowExecution.future(request, timeout=PATIENCE, compression=kind) for request, kind in zip(requests, kinds)]
+    assert all(start.result().run_id for start in starts)
+    asks = [messages.GetWorkflowExecutionHistoryRequest(namespace="default", execution={"workflow_id": r.workflow_id}) for r in requests]
+    reads = [stub.GetWorkflowExecutionHistory.future(ask, timeout=PATIENCE) for ask in asks]
+    for request, read in zip(requests, reads):
+        assert read.result().history.events[0].workflow_execution_started_event_attributes.input == request.input

@@ -216,9 +216,9 @@ public final class Cluster {
         stepInbox()
         fence.follow()
         catchUps.advance()
-        localGroup.runDeferred(isWriting: writes.state == .writing)
         for group in groups {
             if group !== localGroup.raft || !batching.holdsBack(group, isWriting: writes.state == .writing, now: now) {
+                if group === localGroup.raft { localGroup.runDeferred(isWriting: writes.state == .writing) }
                 group.propose(now: now, milliseconds: time.stampMilliseconds(for: group))
             }
             group.askForReads(now: now)

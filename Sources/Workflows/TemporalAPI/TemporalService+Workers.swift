@@ -61,6 +61,7 @@ extension TemporalService {
     private func completeWorkflowTask(_ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskCompletedRequest)
     {
         guard let token = token(request.taskToken, call) else { return }
+        reportTaskTime(of: token.run, request)
         var completion = request
         completion.taskToken = []
         completion.namespace = ""

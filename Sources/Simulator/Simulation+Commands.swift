@@ -37,6 +37,18 @@ extension Simulation {
         }
     }
 
+    /// Records the commands that the hand-outs of waiting tasks have joined.
+    func recordJoinedHandOuts() {
+        for entry in checker.entries where entry.kind == .normal {
+            guard let envelope = try? ProposalEnvelope(decoding: entry.data),
+                case .execution(let input)? = envelope.payload.withUnsafeBytes({ try? Command(decoding: $0) }),
+                input.offers.compactMap({ try? TaskOffer(decoding: $0) }).contains(where: { $0.run > 0 }),
+                let command = try? ExecutionCommand(decoding: input.command)
+            else { continue }
+            record(command, of: "HandOutWith")
+        }
+    }
+
     private func record(_ command: ExecutionCommand) {
         // This command of the outer kind carries every command of the inner kind.
         statistics.acceptedCommands.insert("WorkflowCommand.execution")

@@ -50,6 +50,10 @@ final class CommandCoverageTests: XCTestCase {
         }
 
         XCTAssertEqual(missing, [], "no workload of the simulator gets these commands accepted")
+        let joined = accepted.filter { $0.hasPrefix("handoutwith.") }
+        let shared: Set = ["handoutwith.startworkflowtask", "handoutwith.startactivity"]
+        XCTAssertFalse(joined.isDisjoint(with: shared), "no hand-outs share an entry")
+        XCTAssertFalse(joined.isSubset(of: shared), "no hand-out joins a caller's command")
         for name in Self.exemptions.keys {
             XCTAssertTrue(all.contains { $0.lowercased() == name.lowercased() }, "\(name) does not exist")
             XCTAssertFalse(accepted.contains(name.lowercased()), "\(name) needs no exemption")

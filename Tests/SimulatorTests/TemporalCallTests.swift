@@ -108,11 +108,12 @@ final class TemporalCallTests: XCTestCase {
 
     func testTasksOfEachKindAdviseOnTheNumberOfPolls() throws {
         let shop = try Tenant("shop", on: node)
-        XCTAssertNil(try shop.activityTask("a", of: 3).pollerScalingDecision)
-        XCTAssertNil(try shop.nexusTask("n", of: 3).pollerScalingDecision)
+        XCTAssertEqual(try shop.activityTask("a", of: 3).pollerScalingDecision?.pollRequestDeltaSuggestion, 1)
+        XCTAssertEqual(try shop.nexusTask("n", of: 3).pollerScalingDecision?.pollRequestDeltaSuggestion, 1)
         for id in ["1", "2"] { try shop.start(id, queue: "q") }
         node.pass(.seconds(1))
-        for expected: Int32? in [1, nil] {
+        // The last task of a backlog has waited too.
+        for _ in 0..<2 {
             let advice = [
                 try shop.task("q").pollerScalingDecision,
                 try node.ask(Temporal.PollActivityTaskQueueRequest(namespace: "shop", taskQueue: .init(name: "a")))
@@ -120,7 +121,7 @@ final class TemporalCallTests: XCTestCase {
                 try node.ask(Temporal.PollNexusTaskQueueRequest(namespace: "shop", taskQueue: .init(name: "n")))
                     .pollerScalingDecision,
             ]
-            XCTAssertEqual(advice.map { $0?.pollRequestDeltaSuggestion }, [expected, expected, expected])
+            XCTAssertEqual(advice.map { $0?.pollRequestDeltaSuggestion }, [1, 1, 1])
         }
         try shop.start("late", delay: .init(seconds: 2))
         XCTAssertEqual(try shop.task("late").pollerScalingDecision?.pollRequestDeltaSuggestion, -1)

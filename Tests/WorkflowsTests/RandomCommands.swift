@@ -62,7 +62,18 @@ final class RandomCommands {
         let offers = [false, true].filter { _ in draw(6) == 0 }.map {
             TaskOffer(queue: "q", isForActivities: $0, identity: "worker", requestID: "poll/\(count)\($0)")
         }
-        return .execution(command, offers: offers, namespace: namespace)
+        return .execution(
+            command, offers: offers + (draw(4) == 0 ? [run, anyRun].compactMap(handOut) : []), namespace: namespace)
+    }
+
+    /// The command of the same entry may end the task, its run or its namespace.
+    private func handOut(of run: Execution?) -> TaskOffer? {
+        guard let run else { return nil }
+        let (activity, task) = (one(of: Array(run.activities.open)), run.state.workflowTask)
+        return TaskOffer(
+            isForActivities: activity != nil, requestID: "waiting \(count)", run: run.id.index,
+            scheduledEventID: activity?.scheduledEventID ?? task?.scheduledEventID ?? 0,
+            attempt: activity?.attempt ?? task?.attempt ?? 0)
     }
 
     // MARK: - Clients

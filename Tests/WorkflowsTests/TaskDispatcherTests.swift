@@ -26,10 +26,11 @@ final class TaskDispatcherTests: XCTestCase {
             dispatcher.propose(.start(.init(runID: "run of \(workflowID)", request: request))) { _ in }
         }
 
-        func poll(_ queue: String = "q", id: String = "", copy: UInt32 = 0) -> TestCall {
+        func poll(_ queue: String = "q", id: String = "", copy: UInt32 = 0, by identity: String = "worker") -> TestCall
+        {
             let call = TestCall(id: id, copy: copy)
             let key = TaskQueueKey(0, name: queue, kind: .workflow)
-            dispatcher.poll(Poller(call: call, key: key, identity: "worker", workerKey: "key", isSticky: false))
+            dispatcher.poll(Poller(call: call, key: key, identity: identity, workerKey: "key", isSticky: false))
             return call
         }
 
@@ -91,6 +92,77 @@ final class TaskDispatcherTests: XCTestCase {
             bench.dispatcher.tick()
             bench.group.commit()
             XCTAssertEqual(try answers(first, second, third), ["unavailable", "w"], "applied: \(isApplied)")
+        }
+    }
+
+    func test_aWaitingTaskJoinsAnEarlierOrLaterCommandEvenIfThatIsRefused() throws {
+        let bench = Bench(try makeGroup())
+        for id in ["a", "b"] { bench.start(id) }
+        bench.group.commit()
+        let first = bench.poll()
+        let signal = Temporal.SignalWorkflowExecutionRequest(workflowExecution: .init(workflowID: "a"))
+        var isRefused = false
+        bench.dispatcher.propose(.signal(.init(request: signal)), in: "nowhere") {
+            if case .success(.refused) = $0 { isRefused = true }
+        }
+        let second = bench.poll()
+        XCTAssertEqual(bench.group.commit(), 1)
+        XCTAssertTrue(isRefused)
+        XCTAssertEqual(try answers(first, second), ["a", "b"])
+    }
+
+    func test_joinedHandOutsWithAnUnknownOutcomeLoseNoTask() throws {
+        for isApplied in [false, true] {
+            let bench = Bench(try makeGroup())
+            for id in ["a", "b"] { bench.start(id) }
+            bench.group.commit()
+            bench.start("c", queue: "other")
+            let failed = (bench.poll(), bench.poll())
+            bench.group.failProposals(areKept: isApplied)
+            bench.group.commit()
+            let later = (bench.poll(), bench.poll(), bench.poll())
+            bench.group.commit()
+            XCTAssertEqual(
+                try answers(failed.0, failed.1, later.0, later.1, later.2), ["unavailable", "unavailable", "a", "b"])
+        }
+    }
+
+    func test_theHandOutsOfAnEntryAreBounded() throws {
+        let cases = [(HandOutBatcher.countMax + 1, 1_000, 1), (3, 0, 1), (70, 1_000, 1_000)]
+        for (count, cachedCount, identityByteCount) in cases {
+            let bench = Bench(try makeGroup { $0.workflow.cachedRunCountMax = cachedCount })
+            for number in 0..<count { bench.start("w\(number)") }
+            bench.group.save()
+            let calls = (0..<count).map { _ in bench.poll(by: String(repeating: "w", count: identityByteCount)) }
+            XCTAssertEqual(bench.group.commit(), 2)
+            XCTAssertEqual(try calls.flatMap { try answers($0) }, (0..<count).map { "w\($0)" })
+        }
+    }
+
+    func test_aTaskAdvisesMorePollsOnlyIfOneWasMissing() throws {
+        let bench = Bench(try makeGroup())
+        func advice(afterMilliseconds wait: UInt64, starting ids: String...) throws -> Int32? {
+            let call = bench.poll()
+            bench.group.clock.pass(.milliseconds(wait))
+            for id in ids { bench.start(id) }
+            bench.group.commit()
+            let task = try Temporal.PollWorkflowTaskQueueResponse(decoding: try XCTUnwrap(call.answers.first).get())
+            return task.pollerScalingDecision?.pollRequestDeltaSuggestion
+        }
+        XCTAssertNil(try advice(afterMilliseconds: 10, starting: "a"))
+        XCTAssertEqual(try advice(afterMilliseconds: 1_000, starting: "b"), -1)
+        XCTAssertEqual(try advice(afterMilliseconds: 1_000, starting: "c", "d"), 1)
+        XCTAssertEqual(try advice(afterMilliseconds: 0), 1)
+    }
+
+    func test_aPollEndsOnTimeAlthoughItsTimerStartsLate() throws {
+        let bench = Bench(try makeGroup())
+        let first = bench.poll()
+        bench.group.clock.pass(.seconds(2))
+        let second = bench.poll()
+        for time in 3...62 {
+            bench.group.clock.pass(.seconds(1))
+            XCTAssertEqual([first.answers.count, second.answers.count], [time / 60, time / 62])
         }
     }
 

@@ -134,6 +134,7 @@ final class Simulation {
         statistics.leaders = checker.leaderCount
         statistics.installedSnapshots = checker.installedSnapshotCount
         statistics.workerLives = workers?.lifeCount ?? 0
+        if options.recordsCommands { recordJoinedHandOuts() }
         var tails = members.map { ($0.host, $0.log.tail) }
         tails += clients.map { ($0.host, $0.log.tail) }
         tails += workers?.tails ?? []

@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 targets=("$@")
-((${#targets[@]})) || targets=(http2 grpc gzip messages requests peers snapshots log archive filters schedules http1 json s3 profiles jwt histories
+((${#targets[@]})) || targets=(http2 grpc gzip messages requests peers snapshots log archive filters schedules http1 json s3 profiles jwt histories rows
     {task,activity,query,nexus,callback,history,list,poll,conflict}-token)
 
 export RAFTORAL_FUZZ=1 SWIFT_BACKTRACE=enable=no

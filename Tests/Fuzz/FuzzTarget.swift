@@ -22,7 +22,7 @@ public func fuzzOneInput(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
 
 enum FuzzTarget: String, CaseIterable {
     case http2, grpc, gzip, messages, requests, peers, snapshots, log, archive, filters, schedules, http1, json
-    case s3, profiles, jwt, histories
+    case s3, profiles, jwt, histories, rows
 
     static let chosen: FuzzTarget = {
         let name = getenv("RAFTORAL_FUZZ_TARGET").map { String(cString: $0) } ?? ""
@@ -41,6 +41,7 @@ enum FuzzTarget: String, CaseIterable {
         case .profiles: FuzzObjectStores.readProfiles(bytes)
         case .jwt: FuzzJWT.read(bytes)
         case .histories: FuzzHistories.read(bytes)
+        case .rows: packRow(Array(bytes))
         case .grpc: readMessages(bytes)
         case .gzip: FuzzConnection.serveCompressed(bytes)
         case .messages: decodeMessages(bytes)
@@ -55,6 +56,15 @@ enum FuzzTarget: String, CaseIterable {
         case .json: FuzzJSON.transcode(bytes)
         }
     }
+}
+
+/// Takes the bytes as a packed row that is its own source, as event deltas, and as a plain history.
+private func packRow(_ bytes: [UInt8]) {
+    _ = try? PackedRow.unpack([0] + bytes) { _ in [0] + bytes }
+    _ = RowCompressor.withScratch(200) { plain in bytes.withUnsafeBytes { EventDeltas.decode($0, into: plain) } }
+    let plain = [0x0A] + bytes
+    precondition(LargePayload.all(in: plain).allSatisfy { $0.range.upperBound <= plain.count })
+    precondition(PackedRow.ownBytes(of: PackedRow.pack(plain, as: .events)) == plain)
 }
 
 /// The data of one stream, cut into chunks by its first byte.

@@ -9,6 +9,7 @@ import tempfile
 
 import grpc
 from nodes import wait_for
+from packed_rows import unpack_rows
 from releases import unpack
 from store_checks import histories
 from temporalio.api.history.v1 import History
@@ -64,6 +65,7 @@ def run_once(processes):
     with tempfile.TemporaryDirectory() as copy:
         shutil.copytree(processes.directory / "minority/data/state", copy, dirs_exist_ok=True)
         with contextlib.closing(sqlite3.connect(f"{copy}/1.state")) as store:
+            unpack_rows(store)
             return rows_of(store) if store.execute("SELECT applied_index FROM head").fetchone() == (index,) else None
 
 

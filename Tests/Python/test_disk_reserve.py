@@ -1,10 +1,11 @@
 """Workflows fill the disks of a cluster, and its operator frees them without a larger disk."""
 
 import itertools
+import os
 
 import grpc
 from nodes import leader_and_followers, wait_for
-from temporal_player import Player, Refusal, payloads
+from temporal_player import Player, Refusal
 from test_damage import stop
 from test_disks import disks, join, start, voters  # noqa: F401
 
@@ -18,7 +19,7 @@ def test_the_reserve_keeps_lists_backups_restarts_and_deletions_working(processe
 
     def starts(size):
         name = f"run-{next(numbers)}"
-        request = player.start_request(workflow_id=name, input=payloads("x" * size))
+        request = player.start_request(workflow_id=name, input={"payloads": [{"data": os.urandom(size)}]})
         outcome = player.attempt("StartWorkflowExecution", within=3, **request)
         if not isinstance(outcome, Refusal):
             started.append(name)

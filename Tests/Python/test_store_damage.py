@@ -1,6 +1,7 @@
 """One byte changes in a state store: the repair from peers, `cluster verify`, and a recovery that leaves the run out."""
 
 import json
+import random
 import sqlite3
 import struct
 from contextlib import closing
@@ -8,13 +9,15 @@ from contextlib import closing
 import grpc
 from many_runs import LoadedNode
 from nodes import leader_and_followers, wait_for
-from temporal_player import Player, command, payloads
+from temporal_player import Player, command
 from test_damage import data, stop
 from test_disks import Load
 from versioned_player import PINNED, VersionedPlayer
 
 PAGE = 4096
-MARKED = payloads("<marked>" * 2000)
+# Random bytes cannot be compressed, so they can be found in the file.
+MARK = random.Random(1).randbytes(16_000)
+MARKED = {"payloads": [{"metadata": {"encoding": b"binary/plain"}, "data": MARK}]}
 
 
 def crc32c(content):
@@ -33,8 +36,8 @@ def change_marked_history(processes, node, *, with_checksum=False):
     stop(node)
     content = bytearray(path.read_bytes())
     for start in range(0, len(content), PAGE):
-        if b"<marked>" * 509 in content[start : start + PAGE]:
-            content[start + 100] = ord("!")
+        if content[start + 4 : start + PAGE - 8] in MARK:
+            content[start + 100] ^= 1
             if with_checksum:
                 end = start + PAGE - 8
                 struct.pack_into("<Q", content, end, crc32c(struct.pack("<Q", start) + content[start:end]))

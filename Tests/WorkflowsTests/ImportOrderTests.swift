@@ -2,6 +2,7 @@ import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralProtobuf
+import RaftoralStorage
 import RaftoralTemporalMessages
 import XCTest
 
@@ -21,9 +22,13 @@ final class ImportOrderTests: XCTestCase {
             let command = step == 0 ? .beginImport(id: "i") : choices[Int(random.next() % 5)]
             XCTAssertEqual(cached.apply(command), stored.apply(command), "step \(step)")
             stored.save()
+            let byteCount = try stored.store.inspect { database throws(StorageError) in
+                try database.all("SELECT events FROM run_events") {
+                    $0.bytes(0).withUnsafeBytes(PackedRow.plainByteCount) ?? 0
+                }
+            }?.reduce(0, +)
             XCTAssertEqual(
-                stored.engine.namespaces.standard.storedByteCount,
-                try stored.number("SELECT sum(length(events)) FROM run_events"))
+                Int(stored.engine.namespaces.standard.storedByteCount), byteCount)
             if step % 20 == 0 { try stored.restart() }
             XCTAssertEqual(cached.newest("w")?.state.runID, stored.newest("w")?.state.runID, "step \(step)")
             newest.insert(stored.newest("w")?.state.runID)

@@ -132,9 +132,11 @@ final class NamespaceTests: XCTestCase {
         let group = try makeGroup(seed: 1)
         group.register("shop")
         group.start("stays")
+        var random = SeededRandom(seed: 1)
+        let input = (0..<1_000).map { _ in UInt8(truncatingIfNeeded: random.next()) }
         for number in 0..<2_100 {
             let start = TestGroup.start("w\(number)", runID: "\(number)") {
-                $0.input = .init(repeating: 1, count: 1_000)
+                $0.input = input
             }
             group.propose(start, in: "shop") { _ in }
         }

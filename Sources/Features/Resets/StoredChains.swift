@@ -1,7 +1,9 @@
+import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralStorage
 import RaftoralTemporalMessages
+import RaftoralWorkflows
 
 /// Finds runs of a chain by the store's index of workflow ids, without following the links from run to run.
 struct StoredChains: Sendable {

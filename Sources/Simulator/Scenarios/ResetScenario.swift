@@ -25,7 +25,10 @@ enum ResetScenario {
                 namespace: "default", workflowExecution: .init(workflowID: name, runID: firstRunID), reason: "scenario",
                 workflowTaskFinishEventID: finishEventID, requestID: "reset")
         }
-        script.call(client.startRequest(name)) { firstRunID = $0.runID }
+        var start = client.startRequest(name)
+        // The first event, the signals and the state then have the same payload, which the store keeps once.
+        (start.input, start.retryPolicy) = (input, .init(maximumAttempts: 2))
+        script.call(start) { firstRunID = $0.runID }
         script.serveWorkflows { task in
             if task.workflowExecution?.runID == firstRunID { return decideInFirstRun(task.events, name) }
             let isSecondRun = task.events.start.continuedExecutionRunID == firstRunID

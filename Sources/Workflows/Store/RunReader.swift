@@ -17,27 +17,27 @@ package struct RunReader {
     // MARK: - One run
 
     package func index(of name: RunName) throws(StorageError) -> LogIndex? {
-        let (sql, values): (String, [StateValue]) =
-            switch name {
-            case .index(let index): ("SELECT run, 0 FROM run_states WHERE run = ?", [.index(index)])
-            case .runID(let id):
-                ("SELECT run, 0 FROM run_states WHERE run_id = ? ORDER BY run DESC LIMIT 1", [.text(id.text)])
-            case .request(let namespace, let id):
-                (
-                    "SELECT run, 0 FROM run_states WHERE namespace = ? AND request_id = ? ORDER BY run DESC LIMIT 1",
-                    [.int(namespace), .text(id.text)]
-                )
-            case .newest(let namespace, let id):
-                // The time of release 0.1.0 could go back, so the newest run need not be the last to have ended.
-                (
-                    """
-                    SELECT run, superseded FROM run_states WHERE run = (SELECT max(run) FROM (
-                    SELECT run FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ?
-                    AND superseded < 2 ORDER BY closed_ms DESC, run DESC LIMIT 100))
-                    """, [.int(namespace), .text(id.text)]
-                )
-            }
-        return try database.first(sql, values) { $0.integer(1) == 0 ? LogIndex($0.number(0)) : nil } ?? nil
+        func first(_ sql: String, _ values: StateValue...) throws(StorageError) -> LogIndex? {
+            try database.first(sql, values) { LogIndex($0.number(0)) }
+        }
+        switch name {
+        case .index(let index): return try first("SELECT run FROM run_states WHERE run = ?", .index(index))
+        case .runID(let id):
+            return try first("SELECT run FROM run_states WHERE run_id = ? ORDER BY run DESC LIMIT 1", .text(id.text))
+        case .request(let namespace, let id):
+            let sql = "SELECT run FROM run_states WHERE namespace = ? AND request_id = ? ORDER BY run DESC LIMIT 1"
+            return try first(sql, .int(namespace), .text(id.text))
+        case .newest(let namespace, let id):
+            // The time of release 0.1.0 could go back, so the newest run need not be the last to have ended.
+            var newest: (run: UInt64, isSuperseded: Bool) = (0, true)
+            try database.each(
+                """
+                SELECT run, superseded FROM run_states INDEXED BY states_by_workflow WHERE namespace = ? AND workflow_id = ?
+                AND superseded < 2 ORDER BY closed_ms DESC, run DESC LIMIT 100
+                """, [.int(namespace), .text(id.text)]
+            ) { if $0.number(0) >= newest.run { newest = ($0.number(0), $0.integer(1) != 0) } }
+            return newest.isSuperseded ? nil : LogIndex(newest.run)
+        }
     }
 
     /// Without events, from a row that begins with `columns`.

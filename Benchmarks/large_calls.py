@@ -42,6 +42,17 @@ def history_fields(number: int) -> bytes:
     return field(2, field(1, b"large-%d" % number))
 
 
+def poll_fields(_: int) -> bytes:
+    return field(2, field(1, b"large"))
+
+
+STAGES = [
+    ("starts", "StartWorkflowExecution", start_fields),
+    ("reads", "GetWorkflowExecutionHistory", history_fields),
+    ("polls", "PollWorkflowTaskQueue", poll_fields),
+]
+
+
 @contextlib.contextmanager
 def watching_turns(node: Node) -> Iterator[list[float]]:
     """Collects the milliseconds of processor time that the loop uses while a trivial request waits. A busy machine adds nothing."""
@@ -124,7 +135,7 @@ class Bench:
         flags = ("--tls-cert", self.certificate, "--tls-key", self.key, "--tls-ca", self.certificate) if kind == "tls" else ()
         with self.node(*flags) as node, contextlib.ExitStack() as stack:
             channels = [stack.enter_context(self.connect(node, kind)) for _ in range(connection_count)]
-            for name, method, make in ("starts", "StartWorkflowExecution", start_fields), ("reads", "GetWorkflowExecutionHistory", history_fields):
+            for name, method, make in STAGES:
                 began = time.monotonic()
                 with watching_turns(node) as turns:
                     repeated = call_at_once(channels, method, [make(number) for number in range(CALL_COUNT)])

@@ -30,6 +30,8 @@ package protocol ServiceCall: AnyObject {
     var audited: AuditedCall? { get }
     /// Why its connection has no room for another long wait; nil when it has.
     var obstacleToWaiting: GRPCStatus? { get }
+    /// Its connection has many unread answers.
+    var isCongested: Bool { get }
     /// A shortcut for the check of the role. If it returns false, `origin` decides.
     func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool
     /// A read may ask this before it builds a large answer. If it returns true, the handler forgets the call, and gets it again when
@@ -54,6 +56,7 @@ extension ServiceCall {
     package var obstacleToWaiting: GRPCStatus? { nil }
     package var supportedFeatures: String { "" }
     package var clientName: String { "" }
+    package var isCongested: Bool { false }
     package var isRepeated: Bool { false }
     package func postpones(answerByteCount: Int) -> Bool { false }
     package func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool { false }

@@ -22,5 +22,6 @@ extension WrappingCall {
     package var origin: Caller? { wrapped.origin }
     package var principal: [UInt8] { wrapped.principal }
     package var obstacleToWaiting: GRPCStatus? { wrapped.obstacleToWaiting }
+    package var isCongested: Bool { wrapped.isCongested }
     package func respond(_ bytes: [UInt8]) { wrapped.respond(bytes) }
 }

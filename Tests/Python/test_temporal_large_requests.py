@@ -3,6 +3,7 @@
 import os
 
 import grpc
+import http2_frames as h2
 import pytest
 import raftoral_pb2 as pb
 from nodes import PATIENCE, failure, leader_and_followers, wait_for
@@ -145,6 +146,7 @@ def test_many_large_calls_at_once_all_succeed(nodes):
     stub = service(nodes["follower"])
     requests = [start_request(f"many-{number}") for number in range(24)]
     for number, request in enumerate(requests):
+        request.task_queue.name = "many"
         request.input.payloads.add(data=bytes([number]) * 1_000_000)
     kinds = [grpc.Compression.NoCompression, grpc.Compression.Gzip] * 12
     starts = [stub.StartWorkflowExecution.future(request, timeout=PATIENCE, compression=kind) for request, kind in zip(requests, kinds)]
@@ -153,3 +155,14 @@ def test_many_large_calls_at_once_all_succeed(nodes):
     reads = [stub.GetWorkflowExecutionHistory.future(ask, timeout=PATIENCE) for ask in asks]
     for request, read in zip(requests, reads):
         assert read.result().history.events[0].workflow_execution_started_event_attributes.input == request.input
+
+    # A worker that reads nothing gets at most 4 MiB of tasks, and the 8 MiB that are under way by then.
+    ask = messages.PollWorkflowTaskQueueRequest(namespace="default", task_queue={"name": "many"})
+    deaf = h2.Peer(nodes["leader"].port, PATIENCE, pairs=[(h2.INITIAL_WINDOW_SIZE, 0)])
+    headers = h2.request(b"/temporal.api.workflowservice.v1.WorkflowService/PollWorkflowTaskQueue")
+    body = h2.message(ask.SerializeToString())
+    deaf.send(b"".join(h2.frame(h2.HEADERS, h2.END_HEADERS, n, headers) + h2.frame(h2.DATA, h2.END_STREAM, n, body) for n in range(1, 48, 2)))
+    assert any(kind == h2.HEADERS for kind, *_ in deaf.frames())
+    polls = [stub.PollWorkflowTaskQueue.future(ask, timeout=PATIENCE) for _ in range(10)]
+    assert [task.result().attempt for task in polls] == [1] * 10
+    deaf.close()

@@ -74,6 +74,10 @@ public class ServerCall: HTTP2Stream {
         withConnection { $0.hasRoomForWaiting ? nil : $0.tooManyCalls } ?? nil
     }
 
+    package final var isCongested: Bool {
+        (withConnection(\.heldOutputByteCount) ?? 0) >= context.limits.unreadAnswerByteCountMax
+    }
+
     // MARK: Answering
 
     /// Sends the headers if that has not happened yet; false when the call is over.

@@ -31,11 +31,14 @@ extension TaskDispatcher {
             isFromStickyQueue: poller.isSticky, identity: poller.identity, requestID: requestID, run: run,
             scheduledEventID: task.position.scheduledEventID, attempt: task.attempt, version: poller.version.text)
         let release = promise(task)
+        let paced = existingQueue(poller.key)
+        let byteCount = paced?.pacing.begin(cached, sendsHistory: !isForActivities && !poller.isSticky) ?? 0
         batcher.propose(offer, of: cached) { [self] error in
+            paced?.pacing.end(byteCount)
             release?()
             guard hasMissed(requestID, poller, error) else {
                 // Until now the task has counted twice.
-                if release != nil, let queue = queues[poller.key] { match(queue) }
+                if release != nil || byteCount > 0, let queue = queues[poller.key] { match(queue) }
                 return
             }
             if isLeading { enqueueAgain(entry, mayStick: poller.isSticky, isFirst: true) }
@@ -230,6 +233,7 @@ extension TaskDispatcher {
             answer = task?.encoded()
         }
         guard let answer else { return false }
+        queue?.pacing.didAnswer(byteCount: answer.count)
         queue?.dispatched.count(now: now)
         if poller.state.delivery == .offer { queue?.added.count(now: now) }
         if isLeading, !poller.call.callID.isEmpty {

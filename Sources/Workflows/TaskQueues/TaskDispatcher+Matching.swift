@@ -53,6 +53,10 @@ extension TaskDispatcher {
             wakeAt = queue.rates.whole.nextTaskAt
             return nil
         }
+        guard queue.pacing.hasRoom, queue.skipCongestedPollers() else {
+            wakeAt = now + .milliseconds(TaskPacing.pacingMilliseconds)
+            return nil
+        }
         return queue.next { lane in
             let time = nextTaskAt(of: lane, in: queue)
             if time > now { wakeAt = min(wakeAt, time) }

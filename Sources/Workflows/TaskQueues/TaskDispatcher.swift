@@ -252,7 +252,9 @@ package final class TaskDispatcher {
 
     /// Reserves a poll for an offer. Returns nil when tasks wait for workers, or may have to.
     func takeFreePoller(of key: TaskQueueKey) -> Poller? {
-        guard let queue = existingQueue(key), queue.isEmpty, !queue.holdsTasksBack else { return nil }
+        guard let queue = existingQueue(key), queue.isEmpty, !queue.holdsTasksBack, queue.skipCongestedPollers() else {
+            return nil
+        }
         if queue.pollers.isEmpty { queue.lackedPollAt = now }
         return polls.reserve(in: queue, for: .offer)
     }

@@ -141,6 +141,7 @@ package final class TaskQueue {
     var lackedPollAt: Nanoseconds = 0
     /// `Polls` will soon start the timers of the polls that have none.
     var hasUntimedPolls = false
+    var pacing = TaskPacing()
     /// Matches again when the rate allows it.
     var timer: (any ScheduledTimer)?
     package var added = RecentRate()
@@ -258,6 +259,15 @@ package final class TaskQueue {
             invariantBroken("a queued poll is in its queue")
         }
         pollers.remove(at: index)
+    }
+
+    /// Moves polls to the end whose connections have many unread responses. Returns false if the next poll is still such a one.
+    func skipCongestedPollers() -> Bool {
+        for _ in 0..<min(pollers.count, TaskPacing.triedPollCountMax) {
+            guard pollers[0].call.isCongested else { return true }
+            pollers.append(pollers.removeFirst())
+        }
+        return pollers.isEmpty
     }
 
     func takePoller() -> Poller? { pollers.popFirst() }

@@ -68,6 +68,22 @@ final class LargeCallsTests: XCTestCase {
         XCTAssertEqual(answerAll(rig), 9)
     }
 
+    func test_largeBodiesOfHTTPWaitToo() throws {
+        let rig = try rig()
+        var exchanges: [HTTPExchange] = []
+        rig.server.serveHTTP = { exchange in exchange.readBody { _ in exchanges.append(exchange) } }
+        for _ in 0..<3 {
+            let (client, accepted) = rig.world.pair(to: rig.address)
+            rig.server.accept(accepted)
+            client.write(Array("POST / HTTP/1.1\r\nhost: a\r\ncontent-length: \(large.count)\r\n\r\n".utf8) + large)
+        }
+        for count in 1...3 {
+            rig.world.run()
+            XCTAssertEqual(exchanges.count, count)
+            exchanges.last?.refuse(.noRoom)
+        }
+    }
+
     func test_aSenderThatStopsDelaysAnotherConnectionOnlyOnce() throws {
         let rig = try rig()
         let peer = rig.rawClient()

@@ -70,7 +70,7 @@ final class LargeMessageQueue {
     }
 
     /// The call proceeds before this returns if there is room.
-    func add(_ reservation: Reservation, of connection: HTTP2Connection) {
+    func add(_ reservation: Reservation, of connection: AnyObject) {
         if order.isEmpty, grantedByteCount < byteCountMax { return grant(reservation) }
         let key = ObjectIdentifier(connection)
         if waiting[key] == nil { order.append(key) }
@@ -78,7 +78,7 @@ final class LargeMessageQueue {
     }
 
     /// Call it when a connection closes, because a new one may get its address.
-    func remove(_ connection: HTTP2Connection) {
+    func remove(_ connection: AnyObject) {
         let key = ObjectIdentifier(connection)
         if waiting.removeValue(forKey: key) != nil { order.removeAll { $0 == key } }
     }

@@ -55,7 +55,7 @@ final class ServerConnection: HTTP2Connection {
             context.counters.excessCallCount += 1
             return fail(streamID, isEnd, tooManyCalls)
         }
-        if unread.refusesCalls {
+        if unread.refusesCalls, headers.pointee.route?.policy.need.role != .peer {
             context.counters.unreadOutputCount += 1
             return fail(streamID, isEnd, UnreadAnswers.refusal)
         }

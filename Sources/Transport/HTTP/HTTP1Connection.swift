@@ -29,6 +29,8 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
     /// The reader has read all of the current request.
     private var isRequestRead = false
     private var unread: [UInt8] = []
+    /// Of a large body.
+    private var reservation: Reservation?
     /// What the context counts as the memory of this call, and as unsent.
     private var chargedByteCount = 0
     private var unsentByteCount = 0
@@ -87,8 +89,18 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
             while wantsBytes, !rest.isEmpty { step(&rest) }
             if phase != .closing, phase != .closed { unread = Array(rest) }
         }
+        if phase == .body, reservation == nil, reader.bufferedByteCount > LargeMessageQueue.smallRequestByteCountMax {
+            // A chunked body does not tell its size, and JSON takes more memory than its text.
+            let new = Reservation(byteCount: context.limits.messageByteCountMax) { [self] in updateReading() }
+            reservation = new
+            context.clientRequests.add(new, of: self)
+        }
+        updateReading()
+    }
+
+    private func updateReading() {
         // Reading continues during a long poll: only so the connection's end is noticed.
-        let isFull = unread.count > Self.pipelinedByteCountMax
+        let isFull = unread.count > Self.pipelinedByteCountMax || reservation?.isWaiting == true
         if transport.isReadingPaused != isFull { transport.isReadingPaused = isFull }
     }
 
@@ -282,6 +294,8 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
     private func endExchange() {
         if exchange != nil { server.openCallCount -= 1 }
         (exchange, isRequestRead) = (nil, false)
+        reservation.take()?.end()
+        context.clientRequests.remove(self)
         setCharge(0)
     }
 }

@@ -7,12 +7,15 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
     private(set) var exchange: HTTPExchange?
     private var body: [UInt8] = []
     private var isBodyWanted = false
+    private var isRead = false
+    /// Of a large body.
+    private var reservation: Reservation?
 
     /// Precondition: the stream has its connection.
     func begin(_ head: HTTPRequestHead, _ handler: (HTTPExchange) -> Void) {
         guard let connection else { return }
         let exchange = HTTPExchange(head, on: self, connection.transport, context)
-        self.exchange = exchange
+        (self.exchange, isRead) = (exchange, head.method == "GET")
         handler(exchange)
     }
 
@@ -21,7 +24,7 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
     func startBody() {
         isBodyWanted = true
         if isPeerDone { return receiveEnd() }
-        openFullWindow()
+        isCreditWithheld = true
         context.timers.set(self, at: context.clock.now + .milliseconds(HTTPExchange.bodyMillisecondsMax))
     }
 
@@ -33,6 +36,13 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
         guard connection.hasRoomForCall(byteCount: chunk.count) else { return exchange.refuse(.noRoom) }
         connection.charge(chunk.count, to: self)
         body.append(contentsOf: chunk)
+        // A client need not fill its window to the last byte.
+        guard reservation == nil, !isLastFrame, body.count > LargeMessageQueue.smallRequestByteCountMax / 2 else {
+            return
+        }
+        let new = Reservation(byteCount: byteCountMax) { [self] in widenWindow(by: byteCountMax) }
+        reservation = new
+        context.clientRequests.add(new, of: connection)
     }
 
     override func receiveEnd() {
@@ -54,11 +64,15 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
     var obstacleToWaiting: GRPCStatus? { connection.flatMap { $0.hasRoomForWaiting ? nil : $0.tooManyCalls } }
 
     func hasRoom(forOutput byteCount: Int) -> Bool {
-        context.hasRoomForOutput(ofConnection: (connection?.heldOutputByteCount ?? 0) + byteCount)
+        let heldByteCount = connection?.heldOutputByteCount ?? 0
+        // The caller can repeat a read, so it need not wait in memory.
+        if isRead, heldByteCount / 2 > context.limits.unreadAnswerByteCountMax { return false }
+        return context.hasRoomForOutput(ofConnection: heldByteCount + byteCount)
     }
 
     func send(_ response: HTTPResponse) {
         exchange = nil
+        reservation.take()?.end()
         stopBody()
         guard let connection else { return }
         var fields = HeaderFields()
@@ -76,6 +90,7 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
     override func ended(_ closure: Closure) {
         let open = exchange
         exchange = nil
+        reservation.take()?.end()
         open?.cancel()
     }
 }

@@ -15,6 +15,7 @@ extension Simulation {
             limits.log.reserveByteCount = 256 << 10
         }
         limits.log.snapshotByteCountMax = 16 << 20
+        if slot % 2 == 1 { limits.wire.bulkByteCountPerTurnMax = 4 << 10 }
         limits.raft.messageByteCountMax = 16 << 10
         limits.raft.tickMilliseconds = profile.tickMilliseconds
         limits.raft.electionTicks = Int(max(6, 600 / profile.tickMilliseconds))

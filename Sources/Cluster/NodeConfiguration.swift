@@ -66,7 +66,7 @@ public struct NodeConfiguration: Sendable {
     /// The folders and buckets (`s3://BUCKET/PREFIX`) to which namespaces may export their runs before retention deletes them.
     /// The first one is the default. Give all nodes the same values.
     public var coldStorage: [String] = []
-    /// Whether Temporal workers that set no number of polls are told to use poller autoscaling. A worker asks one node when it starts.
+    /// Whether Temporal workers that set no number of polls use poller autoscaling. A worker asks one node when it starts.
     public var enrollsWorkersInAutoscaling = true
     /// Metrics that the program counts by itself; they appear beside those of the node.
     public var metrics = MetricsRegistry()

@@ -81,7 +81,7 @@ package struct QueueDescription {
             return queue.identities.ordered { $0.key < $1.key }.map { identity, poll in
                 Temporal.PollerInfo(
                     lastAccessTime: .init(milliseconds: milliseconds - Int64((now - poll.time) / 1_000_000)),
-                    identity: identity, ratePerSecond: ratePerSecond, workerVersionCapabilities: poll.capabilities,
+                    identity: identity.text, ratePerSecond: ratePerSecond, workerVersionCapabilities: poll.capabilities,
                     deploymentOptions: options)
             }
         }

@@ -89,12 +89,15 @@ extension TaskDispatcher {
     private func withoutOvertaking(_ command: ExecutionCommand, in name: String) -> ExecutionCommand {
         func overtakes(_ queue: Temporal.TaskQueue?, _ kind: TaskQueueKey.Kind, _ priority: TaskPriority) -> Bool {
             let key = TaskQueueKey(engine.namespaces[name]?.number ?? .max, name: queue?.name ?? "", kind: kind)
+            if routing(of: key) == nil { return existingQueue(key)?.hasTasks(moreUrgentThan: priority.level) == true }
             return versions(of: key).contains { $0.hasTasks(moreUrgentThan: priority.level) }
         }
         switch command {
         case .start(var start) where start.request.requestEagerExecution:
-            start.request.requestEagerExecution = !overtakes(
-                start.request.taskQueue, .workflow, TaskPriority(start.request.priority))
+            guard overtakes(start.request.taskQueue, .workflow, TaskPriority(start.request.priority)) else {
+                return command
+            }
+            start.request.requestEagerExecution = false
             return .start(start)
         case .completeWorkflowTask(var completion):
             guard completion.request.commands.contains(where: \.asksForEagerActivity),

@@ -26,7 +26,7 @@ extension TaskDispatcher {
             $0.key.of(.unversioned)
         }
         for (key, versions) in polled.prefix(Self.reportedQueueCountMax) where nameByteCount < Self.reportByteCountMax {
-            let identities = Dictionary(versions.flatMap { $0.identities.map { ($0.key, $0.value.time) } }) {
+            let identities = Dictionary(versions.flatMap { $0.identities.map { ($0.key.text, $0.value.time) } }) {
                 max($0, $1)
             }
             var report = QueueReport(

@@ -131,7 +131,7 @@ package final class TaskQueue {
     package private(set) var pollers: Deque<Poller> = []
     /// When a worker last polled, and which ones do.
     package var polledAt: Nanoseconds = 0
-    private(set) var identities: [String: (time: Nanoseconds, capabilities: [UInt8])] = [:]
+    private(set) var identities: [UTF8Key: (time: Nanoseconds, capabilities: [UInt8])] = [:]
     private var lastIdentity: String?
     /// It is the queue of one worker.
     private(set) var isSticky = false
@@ -243,8 +243,8 @@ package final class TaskQueue {
         if isSticky { stickyVersion = poller.version }
         guard !isListed else { return }
         lastIdentity = poller.identity
-        if identities.count >= Self.identityCountMax, identities[poller.identity] == nil { return }
-        identities[poller.identity] = (now, poller.capabilities)
+        if identities.count >= Self.identityCountMax, identities[UTF8Key(poller.identity)] == nil { return }
+        identities[UTF8Key(poller.identity)] = (now, poller.capabilities)
     }
 
     package func isPolled(within span: Nanoseconds, now: @autoclosure () -> Nanoseconds) -> Bool {
@@ -274,5 +274,5 @@ package final class TaskQueue {
 
     func forgetPollers(before time: Nanoseconds) { identities = identities.filter { $0.value.time >= time } }
 
-    func forgetPoller(_ identity: String) { (identities[identity], lastIdentity) = (nil, nil) }
+    func forgetPoller(_ identity: String) { (identities[UTF8Key(identity)], lastIdentity) = (nil, nil) }
 }

@@ -46,6 +46,49 @@ public struct ByteWriter: Sendable {
     }
 }
 
+extension [UInt8] {
+    /// Like `init(unsafeUninitializedCapacity:initializingWith:)`, which in Swift 6.3 spends 400 instructions to look up a type.
+    @inlinable @inline(__always)
+    package init(byteCountMax: Int, _ fill: (inout UnsafeMutableBufferPointer<UInt8>, _ count: inout Int) -> Void) {
+        self.init(UninitializedBytes(endIndex: byteCountMax))
+        var count = 0
+        withUnsafeMutableBufferPointer { fill(&$0, &count) }
+        if count != byteCountMax { removeLast(byteCountMax - count) }
+    }
+}
+
+/// An array that is made from this collection has its length, and no byte written.
+@usableFromInline
+struct UninitializedBytes: RandomAccessCollection {
+    @usableFromInline let endIndex: Int
+
+    @inlinable init(endIndex: Int) { self.endIndex = endIndex }
+    @inlinable var startIndex: Int { 0 }
+    @inlinable subscript(index: Int) -> UInt8 { 0 }
+
+    /// This is a requirement of `Sequence`. A library without it would fill the array with zeros.
+    @inlinable
+    func _copyContents(initializing buffer: UnsafeMutableBufferPointer<UInt8>) -> (IndexingIterator<Self>, Int) {
+        (Self(endIndex: 0).makeIterator(), endIndex)
+    }
+}
+
+extension UnsafeRawPointer {
+    /// Reads up to 7 bytes as a little-endian number. The two loads may overlap.
+    @inline(__always)
+    func loadPartialWord(byteCount: Int) -> UInt64 {
+        @inline(__always) func join<Part: FixedWidthInteger & BitwiseCopyable>(_: Part.Type) -> UInt64 {
+            let offset = byteCount &- MemoryLayout<Part>.size
+            let low = UInt64(loadUnaligned(as: Part.self).littleEndian)
+            let high = UInt64((self + offset).loadUnaligned(as: Part.self).littleEndian)
+            return low | high &<< UInt64(truncatingIfNeeded: offset &* 8)
+        }
+        if byteCount >= 4 { return join(UInt32.self) }
+        if byteCount >= 2 { return join(UInt16.self) }
+        return byteCount == 1 ? join(UInt8.self) : 0
+    }
+}
+
 /// What a `ByteReader` met: the bytes are not what a `ByteWriter` of the same form writes.
 public struct MalformedBytes: Error, Equatable, Sendable, CustomStringConvertible {
     public var offset: Int

@@ -1,42 +1,71 @@
-import Glibc
 import RaftoralBase
+import RaftoralCProtobuf
 
 /// Writes an encoded message from its end to its beginning, so the length of a submessage is known when its header is written.
 /// Callers write the field with the highest number first. The bytes are those that protobuf-c would pack
 /// (docs/internals/decisions/0025-encoding.md). The format: protobuf.dev/programming-guides/encoding.
+///
+/// `@_effects(releasenone)` states that a method frees no object of its caller, which then retains no argument for the call.
 public struct FieldWriter: ~Copyable {
     /// The written part is `start..<end`, and `floor..<start` is free.
     @usableFromInline var start: UnsafeMutablePointer<UInt8>
     @usableFromInline var end: UnsafeMutablePointer<UInt8>
     @usableFromInline var floor: UnsafeMutablePointer<UInt8>
-    @usableFromInline var isOnHeap: Bool
+    /// The address of `end` plus the size of the large values, so that `count` is one subtraction.
+    @usableFromInline var origin: Int
+    /// Nil while the whole message is in the first buffer.
+    @usableFromInline var overflow: Overflow?
+
+    @usableFromInline final class Overflow {
+        var buffer: UnsafeMutablePointer<UInt8>?
+        /// Values that the buffer omits, each with the number of buffered bytes that follow it.
+        var largeValues: [(bytes: [UInt8], followingCount: Int)] = []
+
+        deinit { buffer?.deallocate() }
+    }
 
     /// Swift takes a temporary allocation of up to this size from the stack.
     private static var stackByteCount: Int { 1 << 10 }
+    /// A value of this size is copied only once, directly into the result.
+    private static var largeValueByteCount: Int { 16 << 10 }
+    /// The room for a key and a varint.
+    private static var headerByteCount: Int { 20 }
 
     @inlinable
     init(_ floor: UnsafeMutablePointer<UInt8>, byteCount: Int) {
         self.floor = floor
         end = floor + byteCount
         start = end
-        isOnHeap = false
+        origin = Int(bitPattern: end)
     }
 
     /// What `write` gives, in one array of exactly the right size.
     @inline(never)
-    public static func encode(_ write: (inout FieldWriter) -> Void) -> [UInt8] { withBytes(of: write) { Array($0) } }
+    public static func encode(_ write: (inout FieldWriter) -> Void) -> [UInt8] {
+        withWriter { writer in
+            write(&writer)
+            if writer.overflow == nil { return Array(writer.buffered) }
+            var bytes: [UInt8] = []
+            writer.appendParts(to: &bytes)
+            return bytes
+        }
+    }
 
     /// Adds what `write` gives behind what `bytes` hold.
     @inline(never)
     public static func append(to bytes: inout [UInt8], _ write: (inout FieldWriter) -> Void) {
-        withBytes(of: write) { bytes.append(contentsOf: $0) }
+        withWriter { writer in
+            write(&writer)
+            if writer.overflow == nil { return bytes.append(contentsOf: writer.buffered) }
+            writer.appendParts(to: &bytes)
+        }
     }
 
     /// Writes directly into the result, which saves a copy and all checks for room.
     /// Precondition: `write` uses only the `put` methods, and gives exactly `byteCount` bytes.
     @inlinable @inline(__always)
     package static func encode(measuredByteCount byteCount: Int, _ write: (inout FieldWriter) -> Void) -> [UInt8] {
-        Array(unsafeUninitializedCapacity: byteCount) { buffer, count in
+        [UInt8](byteCountMax: byteCount) { buffer, count in
             guard let floor = buffer.baseAddress else { return }
             var writer = FieldWriter(floor, byteCount: byteCount)
             write(&writer)
@@ -46,20 +75,33 @@ public struct FieldWriter: ~Copyable {
     }
 
     @inline(__always)
-    fileprivate static func withBytes<Output>(
-        of write: (inout FieldWriter) -> Void, _ take: (UnsafeBufferPointer<UInt8>) -> Output
-    ) -> Output {
+    fileprivate static func withWriter<Output>(_ body: (inout FieldWriter) -> Output) -> Output {
         withUnsafeTemporaryAllocation(of: UInt8.self, capacity: stackByteCount) { buffer in
             guard let floor = buffer.baseAddress else { invariantBroken("a buffer with a size has an address") }
             var writer = FieldWriter(floor, byteCount: stackByteCount)
-            write(&writer)
-            defer { if writer.isOnHeap { writer.floor.deallocate() } }
-            return take(UnsafeBufferPointer(start: writer.start, count: writer.count))
+            return body(&writer)
         }
     }
 
+    fileprivate var buffered: UnsafeBufferPointer<UInt8> { UnsafeBufferPointer(start: start, count: end - start) }
+
+    /// Puts the large values back between the buffered bytes.
+    @inline(never)
+    private func appendParts(to bytes: inout [UInt8]) {
+        // Otherwise a short part after a large one would double the array.
+        if bytes.count + count > bytes.capacity { bytes.reserveCapacity(max(bytes.count + count, 2 * bytes.capacity)) }
+        var next = start
+        for (value, followingCount) in (overflow?.largeValues ?? []).reversed() {
+            bytes.append(contentsOf: UnsafeBufferPointer(start: next, count: end - next - followingCount))
+            bytes.append(contentsOf: value)
+            next = end - followingCount
+        }
+        bytes.append(contentsOf: UnsafeBufferPointer(start: next, count: end - next))
+        withExtendedLifetime(overflow) {}
+    }
+
     /// Of the bytes that are written.
-    @inlinable public var count: Int { end - start }
+    @inlinable public var count: Int { origin &- Int(bitPattern: start) }
 
     @inlinable @inline(__always)
     mutating func reserve(_ byteCount: Int) {
@@ -69,38 +111,19 @@ public struct FieldWriter: ~Copyable {
     /// The added quarter holds the fields that precede a large payload.
     @usableFromInline @inline(never)
     mutating func grow(by byteCount: Int) {
-        let (count, needed) = (count, count + byteCount)
+        let (total, buffered) = (count, end - start)
+        let needed = buffered + byteCount
         let capacity = max(needed + needed / 4 + 2 * Self.stackByteCount, 2 * (end - floor))
         let larger = UnsafeMutablePointer<UInt8>.allocate(capacity: capacity)
-        (larger + capacity - count).initialize(from: start, count: count)
-        if isOnHeap { floor.deallocate() }
-        (floor, start, end, isOnHeap) = (larger, larger + capacity - count, larger + capacity, true)
+        (larger + capacity - buffered).initialize(from: start, count: buffered)
+        if overflow == nil { overflow = Overflow() }
+        overflow?.buffer?.deallocate()
+        overflow?.buffer = larger
+        (floor, start, end) = (larger, larger + capacity - buffered, larger + capacity)
+        origin = Int(bitPattern: start) &+ total
     }
 
     // MARK: - Values without a key
-
-    /// Up to 64 bits, the formula equals the number of bits divided by 7 and rounded up.
-    @inlinable @inline(__always)
-    package static func byteCount(ofVarint value: UInt64) -> Int { (640 &- 9 &* value.leadingZeroBitCount) &>> 6 }
-
-    /// Returns where the varint begins. The cursor is an argument, because each stored byte would force a reload of `start`.
-    /// Precondition: there is room for it.
-    @inlinable @inline(__always)
-    static func put(_ value: UInt64, before end: UnsafeMutablePointer<UInt8>) -> UnsafeMutablePointer<UInt8> {
-        if _fastPath(value < 0x80) {
-            end[-1] = UInt8(truncatingIfNeeded: value)
-            return end - 1
-        }
-        let first = end - byteCount(ofVarint: value)
-        var (next, rest) = (first, value)
-        repeat {
-            next.pointee = UInt8(truncatingIfNeeded: rest) | 0x80
-            next += 1
-            rest &>>= 7
-        } while rest >= 0x80
-        next.pointee = UInt8(truncatingIfNeeded: rest)
-        return first
-    }
 
     @inline(never)
     public mutating func write(varint value: UInt64) {
@@ -134,7 +157,18 @@ public struct FieldWriter: ~Copyable {
     }
 
     @inline(__always)
-    public mutating func write(_ bytes: [UInt8]) { bytes.withUnsafeBytes { write($0) } }
+    public mutating func write(_ bytes: [UInt8]) {
+        if _slowPath(bytes.count >= Self.largeValueByteCount) { return write(large: bytes) }
+        bytes.withUnsafeBytes { write($0) }
+    }
+
+    @inline(never)
+    private mutating func write(large bytes: [UInt8]) {
+        if overflow == nil { overflow = Overflow() }
+        let followingCount = end - start
+        overflow?.largeValues.append((bytes, followingCount))
+        origin &+= bytes.count
+    }
 
     /// As decimal digits.
     public mutating func write(digitsOf number: UInt64) {
@@ -150,13 +184,22 @@ public struct FieldWriter: ~Copyable {
     // MARK: - Fields
 
     /// What was written since `count` was `mark` becomes the content of a field.
-    @inline(never)
-    public mutating func header(_ field: UInt64, since mark: Int) { writeHeader(field, since: mark) }
+    @inline(never) @_effects(releasenone)
+    public mutating func header(_ field: UInt64, since mark: Int) {
+        write(key: field &<< 3 | 2, UInt64(truncatingIfNeeded: count &- mark))
+    }
 
+    /// The only call is the last step, so the usual path saves no registers.
     @inline(__always)
-    private mutating func writeHeader(_ field: UInt64, since mark: Int) {
-        reserve(20)
-        putHeader(field, since: mark)
+    private mutating func write(key: UInt64, _ value: UInt64) {
+        guard _fastPath(start - floor >= Self.headerByteCount) else { return growAndWrite(key: key, value) }
+        start = Self.putWord(key, before: Self.putWord(value, before: start))
+    }
+
+    @inline(never)
+    private mutating func growAndWrite(key: UInt64, _ value: UInt64) {
+        write(varint: value)
+        write(varint: key)
     }
 
     /// What `write` gives becomes the content of a field.
@@ -167,11 +210,8 @@ public struct FieldWriter: ~Copyable {
         header(field, since: mark)
     }
 
-    @inline(never)
-    public mutating func varint(_ field: UInt64, _ value: UInt64) {
-        reserve(20)
-        start = Self.put(field &<< 3, before: Self.put(value, before: start))
-    }
+    @inline(never) @_effects(releasenone)
+    public mutating func varint(_ field: UInt64, _ value: UInt64) { write(key: field &<< 3, value) }
 
     /// 0 is the default and not written.
     @inlinable
@@ -187,48 +227,34 @@ public struct FieldWriter: ~Copyable {
         write(varint: field << 3 | 1)
     }
 
-    @inline(never)
+    @inline(never) @_effects(releasenone)
     public mutating func bytes(_ field: UInt64, _ value: [UInt8]) {
-        let mark = count
         write(value)
-        writeHeader(field, since: mark)
+        write(key: field &<< 3 | 2, UInt64(truncatingIfNeeded: value.count))
     }
 
     /// protobuf-c cannot read U+0000 in a text, so U+FFFD takes its place.
-    @inline(never)
+    @inline(never) @_effects(releasenone)
     public mutating func text(_ field: UInt64, _ value: String) {
-        let mark = count
-        if _slowPath(!value.utf8.span.withUnsafeBytes { write(withoutNUL: $0) }) { replaceNUL(in: value, since: mark) }
-        writeHeader(field, since: mark)
-    }
-
-    /// Returns false if a byte is 0. Most texts are so short that calls of `memcpy` and `memchr` cost more than the work.
-    @inline(__always)
-    private mutating func write(withoutNUL text: UnsafeRawBufferPointer) -> Bool {
-        guard let source = text.baseAddress, text.count >= 4, text.count <= 16 else {
-            write(text)
-            return memchr(start, 0, text.count) == nil
+        let byteCount = value.utf8.count
+        guard start - floor >= byteCount &+ Self.headerByteCount else { return write(field, anyText: value) }
+        let first = start - byteCount
+        let isCopied = value.utf8.withContiguousStorageIfAvailable {
+            raftoral_copy_text(first, $0.baseAddress, $0.count)
         }
-        reserve(16)
-        start -= text.count
-        let target = UnsafeMutableRawPointer(start)
-        @inline(__always) func copy<Word: FixedWidthInteger & BitwiseCopyable>(_: Word.Type, at offset: Int) -> Bool {
-            let (word, ones): (Word, Word) = ((source + offset).loadUnaligned(as: Word.self), .max / 255)
-            (target + offset).storeBytes(of: word, as: Word.self)
-            // As one expression, this takes the type checker 20 s.
-            let tops: Word = ones &<< 7
-            let borrows: Word = (word &- ones) & ~word
-            return borrows & tops == Word.zero
-        }
-        // The first word and the last one may overlap.
-        if text.count < 8 { return copy(UInt32.self, at: 0) && copy(UInt32.self, at: text.count &- 4) }
-        return copy(UInt64.self, at: 0) && copy(UInt64.self, at: text.count &- 8)
+        guard isCopied == true else { return write(field, anyText: value) }
+        start = Self.put(field &<< 3 | 2, before: Self.put(UInt64(truncatingIfNeeded: byteCount), before: first))
     }
 
     @inline(never)
-    private mutating func replaceNUL(in text: String, since mark: Int) {
-        start = end - mark
-        write(String(String.UnicodeScalarView(text.unicodeScalars.map { $0 == "\0" ? "\u{FFFD}" : $0 })))
+    private mutating func write(_ field: UInt64, anyText text: String) {
+        let mark = count
+        if text.hasNUL {
+            write(String(String.UnicodeScalarView(text.unicodeScalars.map { $0 == "\0" ? "\u{FFFD}" : $0 })))
+        } else {
+            write(text)
+        }
+        header(field, since: mark)
     }
 
     /// As `RunID.description` has it.
@@ -300,6 +326,9 @@ extension [UInt8] {
 
     private mutating func insertHeader(_ field: UInt64, byteCount: Int, at index: Int) {
         // The content is not in the writer, so its mark lies before the writer's first byte.
-        FieldWriter.withBytes(of: { $0.header(field, since: -byteCount) }, { insert(contentsOf: $0, at: index) })
+        FieldWriter.withWriter { writer in
+            writer.header(field, since: -byteCount)
+            insert(contentsOf: writer.buffered, at: index)
+        }
     }
 }

@@ -1,5 +1,4 @@
 import RaftoralCProtobuf
-import Glibc
 import RaftoralBase
 
 /// Reads the structs that protobuf-c unpacks, and refuses what the contract does not allow. The name of each field,
@@ -44,39 +43,30 @@ public enum FieldReader {
 
     // MARK: - Bytes and text
 
+    @inline(never)
     public static func bytes(_ field: ProtobufCBinaryData) -> [UInt8] {
-        Array(UnsafeBufferPointer(start: field.data, count: field.len))
+        field.len == 0 ? [] : Array(UnsafeBufferPointer(start: field.data, count: field.len))
     }
 
+    @inline(never)
     public static func text(
         _ field: UnsafeMutablePointer<CChar>?, _ name: StaticString
     ) throws(DecodingFailure) -> String {
         let bytes = textBytes(field)
-        guard let base = bytes.baseAddress else { return "" }
-        if isPlainASCII(base, bytes.count) { return String(decoding: bytes, as: UTF8.self) }
-        // A string that could not be sent on is not let in.
-        guard memchr(base, 0, bytes.count) == nil, let text = String(validating: bytes, as: UTF8.self) else {
+        if bytes.isEmpty { return "" }
+        if let text = String(plainASCII: bytes) { return text }
+        return try text(validating: bytes, name)
+    }
+
+    /// A string that could not be sent on is not let in.
+    @inline(never)
+    private static func text(
+        validating bytes: UnsafeBufferPointer<UInt8>, _ name: StaticString
+    ) throws(DecodingFailure) -> String {
+        guard let text = String(validating: bytes, as: UTF8.self), !text.hasNUL else {
             throw failure(name) { .invalidText(field: $0) }
         }
         return text
-    }
-
-    /// Whether all bytes are 1...127. Most texts are, and the standard library's validation takes ten times as long.
-    private static func isPlainASCII(_ start: UnsafeRawPointer, _ count: Int) -> Bool {
-        let ones: UInt64 = 0x0101_0101_0101_0101
-        let tops = ones << 7
-        var index = 0
-        while index + 8 <= count {
-            let word = start.loadUnaligned(fromByteOffset: index, as: UInt64.self)
-            // A byte of 0 borrows from its neighbour above, which is at worst taken for one more 0.
-            guard (word | (word &- ones)) & tops == 0 else { return false }
-            index += 8
-        }
-        while index < count {
-            guard (1...127).contains(start.load(fromByteOffset: index, as: UInt8.self)) else { return false }
-            index += 1
-        }
-        return true
     }
 
     private static func textBytes(_ field: UnsafeMutablePointer<CChar>?) -> UnsafeBufferPointer<UInt8> {
@@ -84,7 +74,7 @@ public enum FieldReader {
             return UnsafeBufferPointer(start: nil, count: 0)
         }
         // Of the arena: with the terminator, which is not text.
-        let count = ProtobufArena.byteCount(at: field) - 1
+        let count = ProtobufArena.byteCount(at: field) &- 1
         return UnsafeBufferPointer(start: UnsafeRawPointer(field).assumingMemoryBound(to: UInt8.self), count: count)
     }
 

@@ -17,12 +17,15 @@ struct ProtobufArena {
     private static let blockByteCountMin = 16 << 10
 
     private var block: UnsafeMutableRawBufferPointer
-    private var usedByteCount = 0
+    /// The free part is at the beginning of the block.
+    private var freeByteCount = Self.blockByteCountMin
     /// Blocks that were too small for what came next.
     private var fullBlocks: [UnsafeMutableRawBufferPointer] = []
     /// What may still be taken.
     fileprivate var budget = 0
     private var isInUse = false
+    /// Whether this is the arena that its thread keeps.
+    private var isKept = false
     fileprivate(set) var isBudgetExceeded = false
 
     private init() {
@@ -30,16 +33,15 @@ struct ProtobufArena {
     }
 
     /// Nil when the budget does not allow it.
+    @inline(__always)
     mutating func allocate(byteCount: UInt) -> UnsafeMutableRawPointer? {
-        // The first comparison keeps the sum below from overflowing.
-        guard byteCount <= UInt(bitPattern: budget) else { return refuse() }
-        let size = (Int(bitPattern: byteCount) + Self.headerByteCount + Self.alignment - 1) & ~(Self.alignment - 1)
-        guard size <= budget else { return refuse() }
-        budget -= size
-        if size > block.count - usedByteCount { startBlock(holding: size) }
-        guard let base = block.baseAddress else { return refuse() }
-        let start = base + usedByteCount
-        usedByteCount += size
+        let size = (byteCount &+ UInt(Self.headerByteCount + Self.alignment - 1)) & ~UInt(Self.alignment - 1)
+        // The first comparison fails if the sum has overflowed.
+        guard byteCount < size, size <= UInt(bitPattern: budget) else { return refuse() }
+        guard _fastPath(Int(bitPattern: size) <= freeByteCount) else { return allocateInNewBlock(byteCount: byteCount) }
+        budget &-= Int(bitPattern: size)
+        freeByteCount &-= Int(bitPattern: size)
+        let start = block.baseAddress.unsafelyUnwrapped + freeByteCount
         start.storeBytes(of: byteCount, as: UInt.self)
         return start + Self.headerByteCount
     }
@@ -54,17 +56,27 @@ struct ProtobufArena {
         return nil
     }
 
-    private mutating func startBlock(holding byteCount: Int) {
+    @inline(never)
+    private mutating func allocateInNewBlock(byteCount: UInt) -> UnsafeMutableRawPointer? {
         fullBlocks.append(block)
-        block = .allocate(byteCount: max(byteCount, 2 * block.count), alignment: Self.alignment)
-        usedByteCount = 0
+        // The added part holds the header, and the fields that follow a large payload.
+        freeByteCount = max((Int(byteCount) & -Self.alignment) + Self.blockByteCountMin, 2 * block.count)
+        block = .allocate(byteCount: freeByteCount, alignment: Self.alignment)
+        return allocate(byteCount: byteCount)
     }
 
-    /// Takes everything back. Keeps the last block, which is the largest, unless it is too large to be kept.
+    /// Takes everything back.
+    @inline(__always)
     private mutating func reset() {
+        if !fullBlocks.isEmpty { releaseBlocks() }
+        freeByteCount = block.count
+    }
+
+    /// Keeps the last block, which is the largest, unless it is too large to be kept.
+    @inline(never)
+    private mutating func releaseBlocks() {
         for block in fullBlocks { block.deallocate() }
         fullBlocks.removeAll()
-        usedByteCount = 0
         if block.count > CodecLimits.keptArenaByteCountMax {
             block.deallocate()
             block = .allocate(byteCount: Self.blockByteCountMin, alignment: Self.alignment)
@@ -106,11 +118,12 @@ extension ProtobufArena {
     fileprivate static func release(_ arena: UnsafeMutablePointer<ProtobufArena>) {
         arena.pointee.reset()
         arena.pointee.isInUse = false
-        guard let threadKey else { return destroy(arena) }
-        let kept = pthread_getspecific(threadKey)
-        if kept == UnsafeMutableRawPointer(arena) { return }
+        if arena.pointee.isKept { return }
         // The thread's first arena stays; one made for a use within a use does not.
-        if kept != nil || pthread_setspecific(threadKey, arena) != 0 { destroy(arena) }
+        guard let threadKey, pthread_getspecific(threadKey) == nil, pthread_setspecific(threadKey, arena) == 0 else {
+            return destroy(arena)
+        }
+        arena.pointee.isKept = true
     }
 
     private static func destroy(_ arena: UnsafeMutablePointer<ProtobufArena>) {
@@ -141,7 +154,8 @@ extension ProtobufCAllocator {
     init(_ arena: UnsafeMutablePointer<ProtobufArena>) {
         self.init(
             alloc: { arena, byteCount in
-                arena?.assumingMemoryBound(to: ProtobufArena.self).pointee.allocate(byteCount: UInt(byteCount))
+                arena?.assumingMemoryBound(to: ProtobufArena.self).pointee.allocate(
+                    byteCount: UInt(bitPattern: byteCount))
             },
             free: { _, _ in },
             allocator_data: UnsafeMutableRawPointer(arena))

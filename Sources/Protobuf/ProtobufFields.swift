@@ -77,13 +77,27 @@ extension UnsafeRawBufferPointer {
         return nil
     }
 
-    @inlinable
+    /// Returns the varint field at `offset`, and moves `offset` behind it. Returns 0 if anything else is there.
+    /// Precondition: `number` is below 16, so that its key has one byte.
+    package func protobufNumber(_ number: UInt8, at offset: inout Int) -> UInt64 {
+        var next = offset &+ 1
+        guard offset < count, self[offset] == number &<< 3, let value = varint(at: &next) else { return 0 }
+        offset = next
+        return value
+    }
+
+    @inlinable @inline(__always)
     func varint(at offset: inout Int) -> UInt64? {
-        var (value, shift): (UInt64, UInt64) = (0, 0)
+        guard offset < count else { return nil }
+        var (value, shift): (UInt64, UInt64) = (UInt64(self[offset]), 7)
+        offset &+= 1
+        if _fastPath(value < 0x80) { return value }
+        value &= 0x7F
         while offset < count, shift < 64 {
-            value |= UInt64(self[offset] & 0x7F) &<< shift
-            (offset, shift) = (offset + 1, shift + 7)
-            if self[offset - 1] < 0x80 { return value }
+            let byte = self[offset]
+            value |= UInt64(byte & 0x7F) &<< shift
+            (offset, shift) = (offset &+ 1, shift &+ 7)
+            if byte < 0x80 { return value }
         }
         return nil
     }

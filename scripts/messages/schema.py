@@ -58,6 +58,8 @@ class Schema:
         self.indirect: list[str] = content.pop("indirect", [])
         # Large structs, by their names in Swift. Copies share the fields until one changes, so a copy costs one reference.
         self.shared: list[str] = content.pop("shared", [])
+        # Messages of integers that are read directly if they are as a node wrote them. protobuf-c reads all other bytes.
+        self.numeric: list[str] = content.pop("numeric", [])
         self.sections = {name: Section(**section) for name, section in content.items()}
         self.messages = {message.full_name: message for file in files for message in file.messages}
         self.enums = {enum.full_name: enum for file in files for enum in file.enums}

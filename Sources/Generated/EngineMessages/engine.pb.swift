@@ -305,6 +305,7 @@ extension ExecutionCommand: ProtobufMessage {
         }
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
         case .expireRuns(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }
@@ -413,7 +414,13 @@ extension TaskToken: ProtobufMessage {
     ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__task_token__unpack(allocator, bytes.count, bytes.baseAddress) }
 
     public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
-        self = try FieldReader.decode(bytes)
+        var (raw, offset) = (Raw(), 0)
+        raw.run = .init(truncatingIfNeeded: bytes.protobufNumber(1, at: &offset))
+        raw.scheduled_event_id = .init(truncatingIfNeeded: bytes.protobufNumber(2, at: &offset))
+        raw.started_index = .init(truncatingIfNeeded: bytes.protobufNumber(3, at: &offset))
+        raw.workflow_hash = .init(truncatingIfNeeded: bytes.protobufNumber(4, at: &offset))
+        raw.check = .init(truncatingIfNeeded: bytes.protobufNumber(5, at: &offset))
+        self = try offset == bytes.count ? Self(raw: &raw) : FieldReader.decode(bytes)
     }
     public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
@@ -426,6 +433,7 @@ extension TaskToken: ProtobufMessage {
             check: raw.pointee.check)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.check != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.check)) }
         if self.workflowHash != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.workflowHash)) }
@@ -490,6 +498,7 @@ extension TaskOffer: ProtobufMessage {
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.TaskOffer.version"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.version.isEmpty { writer.text(60, self.version) }
         if self.attempt != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.attempt)) }
@@ -508,12 +517,12 @@ extension ExecutionCommand {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var runID: String
             @usableFromInline var request: Temporal.StartWorkflowExecutionRequest
-            @usableFromInline var signal: Temporal.SignalWorkflowExecutionRequest?
-            @usableFromInline var update: Temporal.UpdateWorkflowExecutionRequest?
-            @usableFromInline var parent: ParentExecution?
-            @usableFromInline var former: FormerRun?
-            @usableFromInline var function: FunctionState?
-            @usableFromInline var outcome: ScheduleOutcome?
+            @usableFromInline var signal: Optional<Temporal.SignalWorkflowExecutionRequest>
+            @usableFromInline var update: Optional<Temporal.UpdateWorkflowExecutionRequest>
+            @usableFromInline var parent: Optional<ParentExecution>
+            @usableFromInline var former: Optional<FormerRun>
+            @usableFromInline var function: Optional<FunctionState>
+            @usableFromInline var outcome: Optional<ScheduleOutcome>
             init(runID: String, request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest?, update: Temporal.UpdateWorkflowExecutionRequest?, parent: ParentExecution?, former: FormerRun?, function: FunctionState?, outcome: ScheduleOutcome?) {
                 self.runID = runID
                 self.request = request
@@ -592,6 +601,7 @@ extension ExecutionCommand.Start: ProtobufMapped {
             outcome: try FieldReader.message(raw.pointee.outcome))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(100, since: mark) } }
         if let value = self.function { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -630,6 +640,7 @@ extension ExecutionCommand.AdoptFunctions: ProtobufMapped {
             keepsTimeoutReasons: raw.pointee.keeps_timeout_reasons != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.keepsTimeoutReasons { writer.varint(2, self.keepsTimeoutReasons ? 1 : 0) }
         if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
@@ -681,6 +692,7 @@ extension FormerRun: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.FormerRun.workflow_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workflowID.isEmpty { writer.text(6, self.workflowID) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
@@ -715,6 +727,7 @@ extension ExecutionCommand.RaiseLevel: ProtobufMapped {
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.engine.RaiseLevel.cluster_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.clusterID.isEmpty { writer.text(160, self.clusterID) }
         if self.level != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.level)) }
@@ -748,6 +761,7 @@ extension ExecutionCommand.AnnounceQuery: ProtobufMapped {
             query: FieldReader.bytes(raw.pointee.query))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.bytes(3, self.query) }
         if !self.queryID.isEmpty { writer.text(2, self.queryID) }
@@ -794,6 +808,7 @@ extension MachineState: ProtobufMessage {
             rewoundIndex: try FieldReader.identifier(raw.pointee.rewound_index, "raftoral.engine.MachineState.rewound_index"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.rewoundIndex.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.rewoundIndex.rawValue)) }
         if self.newestForgotten.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.newestForgotten.rawValue)) }
@@ -815,13 +830,13 @@ public struct NamespaceRecord: ComparedByEncoding {
     /// 0: ended runs stay.
     public var retentionMilliseconds: Int64
     /// From protocol level 8 on.
-    public var journal: ImportJournal?
+    public var journal: Optional<ImportJournal>
     /// Runs that ended before had expired when the retention was last changed.
     public var expiredMilliseconds: Int64
     public var searchAttributes: [String: Temporal.IndexedValueType]
     /// In the order of their kinds and names.
     public var queues: [QueueSettings]
-    public var coldBox: ColdBox?
+    public var coldBox: Optional<ColdBox>
     /// The quotas and limits that an admin has set, by their names.
     public var limits: [String: Int64]
     /// Of its histories, when they last crossed the quota or a limit was set.
@@ -884,6 +899,7 @@ extension NamespaceRecord: ProtobufMessage {
             reportedByteCount: raw.pointee.reported_byte_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.coldBox {
         case .coldStorage(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }
@@ -961,6 +977,7 @@ extension ColdStorage: ProtobufMessage {
             lastRun: try FieldReader.identifier(raw.pointee.last_run, "raftoral.engine.ColdStorage.last_run"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.lastRun.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.lastRun.rawValue)) }
         if self.generation != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.generation)) }
@@ -1000,6 +1017,7 @@ extension ExecutionCommand.ExpireRuns: ProtobufMapped {
             lastRun: try FieldReader.identifier(raw.pointee.last_run, "raftoral.engine.ExpireRuns.last_run"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.lastRun.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.lastRun.rawValue)) }
         if self.milliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.milliseconds)) }
@@ -1050,6 +1068,7 @@ extension RunLimits: ProtobufMessage {
             openUpdateCount: raw.pointee.open_update_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.openUpdateCount != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.openUpdateCount)) }
         if self.updateCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.updateCount)) }
@@ -1066,7 +1085,7 @@ public struct QueueSettings: ComparedByEncoding {
     public var name: String
     public var config: Temporal.TaskQueueConfig
     /// For each fairness key, or each value of the attribute.
-    public var keyLimit: Temporal.ConcurrencyLimit?
+    public var keyLimit: Optional<Temporal.ConcurrencyLimit>
     public var attribute: String
     /// Not 0: the runs that began before this entry are being counted, and no other one begins.
     public var countingIndex: LogIndex
@@ -1104,6 +1123,7 @@ extension QueueSettings: ProtobufMessage {
             countingIndex: try FieldReader.identifier(raw.pointee.counting_index, "raftoral.engine.QueueSettings.counting_index"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.countingIndex.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.countingIndex.rawValue)) }
         if !self.attribute.isEmpty { writer.text(5, self.attribute) }
@@ -1118,7 +1138,7 @@ extension ExecutionCommand {
     public struct ConfigureQueue: Equatable, Sendable {
         public var kind: QueueKind
         public var request: Temporal.UpdateTaskQueueConfigRequest
-        public var keyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate?
+        public var keyLimit: Optional<Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate>
         /// With `key_limit`.
         public var attribute: String
 
@@ -1143,6 +1163,7 @@ extension ExecutionCommand.ConfigureQueue: ProtobufMapped {
             attribute: try FieldReader.text(raw.pointee.attribute, "raftoral.engine.ConfigureQueue.attribute"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.attribute.isEmpty { writer.text(4, self.attribute) }
         if let value = self.keyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -1190,6 +1211,7 @@ extension Slot: ProtobufMessage {
             takesTurns: raw.pointee.takes_turns != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.takesTurns { writer.varint(4, self.takesTurns ? 1 : 0) }
         if self.waitingMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.waitingMilliseconds)) }
@@ -1202,7 +1224,7 @@ extension Slot: ProtobufMessage {
 public struct LingeringAttempt: ComparedByEncoding {
     public var token: TaskToken
     public var activityID: String
-    public var slot: Slot?
+    public var slot: Optional<Slot>
     /// When it times out without a further heartbeat.
     public var dueMilliseconds: Int64
     /// When it times out in any case.
@@ -1242,6 +1264,7 @@ extension LingeringAttempt: ProtobufMessage {
             heartbeatTimeoutMilliseconds: raw.pointee.heartbeat_timeout_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.heartbeatTimeoutMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.heartbeatTimeoutMilliseconds)) }
         if self.expiresMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.expiresMilliseconds)) }
@@ -1283,6 +1306,7 @@ extension SlotLoan: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.engine.SlotLoan.workflow_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workflowID.isEmpty { writer.text(2, self.workflowID) }
         if self.step.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.step.rawValue)) }
@@ -1313,6 +1337,7 @@ extension ExecutionCommand.Admit: ProtobufMapped {
             onlyCounts: raw.pointee.only_counts != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.onlyCounts { writer.varint(2, self.onlyCounts ? 1 : 0) }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
@@ -1342,6 +1367,7 @@ extension ExecutionCommand.EndCount: ProtobufMapped {
             countingIndex: try FieldReader.identifier(raw.pointee.counting_index, "raftoral.engine.EndCount.counting_index"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.countingIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.countingIndex.rawValue)) }
         if !self.type.isEmpty { writer.text(1, self.type) }
@@ -1350,7 +1376,7 @@ extension ExecutionCommand.EndCount: ProtobufMapped {
 
 extension ExecutionCommand {
     public struct Deployment: Equatable, Sendable {
-        public var action: Action?
+        public var action: Optional<Action>
         /// If the deployment is full: versions that may give their place to a new one.
         public var unpolledBuildIDs: [String]
 
@@ -1385,6 +1411,7 @@ extension ExecutionCommand.Deployment: ProtobufMapped {
             unpolledBuildIDs: try FieldReader.list(raw.pointee.n_unpolled_build_ids, raw.pointee.unpolled_build_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.ChangeDeployment.unpolled_build_ids") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.unpolledBuildIDs.reversed() { writer.text(10, element) }
         switch self.action {
@@ -1452,6 +1479,7 @@ extension JoinVersion: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.JoinVersion.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(3, self.identity) }
         do { let mark = writer.count; self.queue.write(to: &writer); writer.header(2, since: mark) }
@@ -1482,6 +1510,7 @@ extension ExecutionCommand.RunOptions: ProtobufMapped {
             firstRunID: try FieldReader.text(raw.pointee.first_run_id, "raftoral.engine.ChangeRunOptions.first_run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.firstRunID.isEmpty { writer.text(2, self.firstRunID) }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
@@ -1503,19 +1532,19 @@ public struct BatchJob: ComparedByEncoding {
     public var completedCount: Int64
     public var failedCount: Int64
     /// With a filter: of the last run that it has acted on.
-    public var position: ListPosition?
+    public var position: Optional<ListPosition>
     /// Why it has ended early, or why it has last failed on a run.
     public var problem: String
     /// From protocol level 8 on.
     /// with a filter; `position` is behind its last run.
-    public var selection: BatchSelection?
+    public var selection: Optional<BatchSelection>
     /// Of the steps that were only parts.
     public var partCount: Int64
     /// Why its next step has been put off.
     public var wait: String
     /// Who has started it, as events have it.
     public var principal: [UInt8]
-    public var variant: BatchVariant?
+    public var variant: Optional<BatchVariant>
 
     public init(number: LogIndex = 0, namespace: UInt32 = 0, request: Temporal.StartBatchOperationRequest, fingerprint: UInt64 = 0, state: Temporal.BatchOperationState = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, totalCount: Int64 = 0, completedCount: Int64 = 0, failedCount: Int64 = 0, position: ListPosition? = nil, problem: String = "", selection: BatchSelection? = nil, partCount: Int64 = 0, wait: String = "", principal: [UInt8] = [], variant: BatchVariant? = nil) {
         self.number = number
@@ -1572,6 +1601,7 @@ extension BatchJob: ProtobufMessage {
             variant: try FieldReader.message(raw.pointee.variant))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if !self.principal.isEmpty { writer.bytes(170, self.principal) }
@@ -1628,6 +1658,7 @@ extension BatchVariant: ProtobufMessage {
             pauses: raw.pointee.pauses != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.pauses { writer.varint(3, self.pauses ? 1 : 0) }
         if self.allowsRepeats { writer.varint(2, self.allowsRepeats ? 1 : 0) }
@@ -1666,6 +1697,7 @@ extension BatchSelection: ProtobufMessage {
             differences: FieldReader.bytes(raw.pointee.differences))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.differences.isEmpty { writer.bytes(2, self.differences) }
         if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
@@ -1677,12 +1709,12 @@ extension ExecutionCommand {
         public var request: Temporal.StartBatchOperationRequest
         public var totalCount: Int64
         /// With a filter: before the first run.
-        public var position: ListPosition?
+        public var position: Optional<ListPosition>
         /// Of the request.
         public var fingerprint: UInt64
         /// From protocol level 8 on.
-        public var selection: BatchSelection?
-        public var variant: BatchVariant?
+        public var selection: Optional<BatchSelection>
+        public var variant: Optional<BatchVariant>
 
         public init(request: Temporal.StartBatchOperationRequest, totalCount: Int64 = 0, position: ListPosition? = nil, fingerprint: UInt64 = 0, selection: BatchSelection? = nil, variant: BatchVariant? = nil) {
             self.request = request
@@ -1709,6 +1741,7 @@ extension ExecutionCommand.StartBatch: ProtobufMapped {
             variant: try FieldReader.message(raw.pointee.variant))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.variant { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         if let value = self.selection { do { let mark = writer.count; value.write(to: &writer); writer.header(140, since: mark) } }
@@ -1727,7 +1760,7 @@ extension ExecutionCommand {
         public var doneCount: Int64
         /// ExecutionCommand, all for the same run.
         public var commands: [[UInt8]]
-        public var position: ListPosition?
+        public var position: Optional<ListPosition>
         /// Without commands: why the job fails on this run.
         public var problem: String
         /// The newest run of the workflow has to be of this chain.
@@ -1775,6 +1808,7 @@ extension ExecutionCommand.BatchStep: ProtobufMapped {
             partCount: raw.pointee.part_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.partCount != 0 { writer.varint(142, UInt64(truncatingIfNeeded: self.partCount)) }
         if self.isPart { writer.varint(141, self.isPart ? 1 : 0) }
@@ -1812,6 +1846,7 @@ extension ExecutionCommand.EndBatch: ProtobufMapped {
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.EndBatch.problem"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.problem.isEmpty { writer.text(2, self.problem) }
         if !self.jobID.isEmpty { writer.text(1, self.jobID) }
@@ -1838,6 +1873,7 @@ extension ExecutionCommand.RegisterNamespace: ProtobufMapped {
             record: try FieldReader.messageOrBlank(raw.pointee.record))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.record.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -1854,7 +1890,7 @@ extension ExecutionCommand {
         public var retentionMilliseconds: Int64
         public var deprecates: Bool
         /// From protocol level 8 on; only its first 4 fields count.
-        public var coldStorage: ColdStorage?
+        public var coldStorage: Optional<ColdStorage>
 
         public init(description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, deprecates: Bool = false, coldStorage: ColdStorage? = nil) {
             self.description = description
@@ -1881,6 +1917,7 @@ extension ExecutionCommand.UpdateNamespace: ProtobufMapped {
             coldStorage: try FieldReader.message(raw.pointee.cold_storage))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.coldStorage { do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) } }
         if self.deprecates { writer.varint(5, self.deprecates ? 1 : 0) }
@@ -1916,6 +1953,7 @@ extension ExecutionCommand.LimitNamespace: ProtobufMapped {
             storedByteCount: raw.pointee.stored_byte_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.storedByteCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.storedByteCount)) }
         if !self.limits.isEmpty { for (key, element) in FieldWriter.descending(self.limits) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
@@ -1943,6 +1981,7 @@ extension ExecutionCommand.DeleteNamespace: ProtobufMapped {
             id: try FieldReader.text(raw.pointee.id, "raftoral.engine.DeleteNamespace.id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.id.isEmpty { writer.text(1, self.id) }
     }
@@ -1951,7 +1990,7 @@ extension ExecutionCommand.DeleteNamespace: ProtobufMapped {
 extension ExecutionCommand {
     /// Terminates the run unless it has ended, and removes it.
     public struct Delete: Equatable, Sendable {
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
 
         public init(execution: Temporal.WorkflowExecution? = nil) {
             self.execution = execution
@@ -1968,6 +2007,7 @@ extension ExecutionCommand.Delete: ProtobufMapped {
             execution: try FieldReader.message(raw.pointee.execution))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -1996,6 +2036,7 @@ extension ExecutionCommand.Park: ProtobufMapped {
             eventCount: raw.pointee.event_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.eventCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventCount)) }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
@@ -2008,7 +2049,7 @@ extension ExecutionCommand {
         public var run: LogIndex
         public var epoch: Epoch
         /// None: the trouble at `position` is over.
-        public var trouble: Trouble?
+        public var trouble: Optional<Trouble>
         public var position: UInt32
 
         public init(run: LogIndex = 0, epoch: Epoch = 0, trouble: Trouble? = nil, position: UInt32 = 0) {
@@ -2032,6 +2073,7 @@ extension ExecutionCommand.ReportTrouble: ProtobufMapped {
             position: raw.pointee.position)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.position != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.position)) }
         if let value = self.trouble { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -2079,6 +2121,7 @@ extension ListPosition: ProtobufMessage {
             run: try FieldReader.identifier(raw.pointee.run, "raftoral.engine.ListPosition.run"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.run.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.run.rawValue)) }
         if self.closedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.closedMilliseconds)) }
@@ -2106,6 +2149,7 @@ extension ExecutionCommand.Update: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2125,7 +2169,7 @@ extension ExecutionCommand {
         /// From protocol level 8 on: the last run of each open child that has had several, by the id of its first run.
         public var lastChildRuns: [String: String]
         /// From protocol level 8 on.
-        public var repair: Repair?
+        public var repair: Optional<Repair>
 
         public init(runID: String = "", request: Temporal.ResetWorkflowExecutionRequest, forgotten: [ForgottenRun] = [], pieceByteCount: UInt64 = 0, nextRunID: String = "", lastChildRuns: [String: String] = [:], repair: Repair? = nil) {
             self.runID = runID
@@ -2154,6 +2198,7 @@ extension ExecutionCommand.Reset: ProtobufMapped {
             repair: try FieldReader.message(raw.pointee.repair))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.repair { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if !self.lastChildRuns.isEmpty { for (key, element) in FieldWriter.descending(self.lastChildRuns) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
@@ -2209,6 +2254,7 @@ extension Repair: ProtobufMessage {
             wasCancelRequested: raw.pointee.was_cancel_requested != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.wasCancelRequested { writer.varint(5, self.wasCancelRequested ? 1 : 0) }
         if self.wasRunning { writer.varint(4, self.wasRunning ? 1 : 0) }
@@ -2246,6 +2292,7 @@ extension ExecutionCommand.ResetPiece: ProtobufMapped {
             content: FieldReader.bytes(raw.pointee.content))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.content.isEmpty { writer.bytes(3, self.content) }
         if self.offset != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.offset)) }
@@ -2279,6 +2326,7 @@ extension ForgottenRuns: ProtobufMessage {
             runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ForgottenRuns.runs") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -2319,6 +2367,7 @@ extension ForgottenRun: ProtobufMessage {
             history: FieldReader.bytes(raw.pointee.history))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.history.isEmpty { writer.bytes(3, self.history) }
         if !self.state.isEmpty { writer.bytes(2, self.state) }
@@ -2329,7 +2378,7 @@ extension ForgottenRun: ProtobufMessage {
 extension ExecutionCommand {
     /// The worker has dropped the run from its cache.
     public struct ResetStickyQueue: Equatable, Sendable {
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
 
         public init(execution: Temporal.WorkflowExecution? = nil) {
             self.execution = execution
@@ -2346,6 +2395,7 @@ extension ExecutionCommand.ResetStickyQueue: ProtobufMapped {
             execution: try FieldReader.message(raw.pointee.execution))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -2370,6 +2420,7 @@ extension ExecutionCommand.PauseActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2400,6 +2451,7 @@ extension ExecutionCommand.UnpauseActivity: ProtobufMapped {
             resetsHeartbeat: raw.pointee.resets_heartbeat != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.resetsHeartbeat { writer.varint(3, self.resetsHeartbeat ? 1 : 0) }
         if self.resetsAttempts { writer.varint(2, self.resetsAttempts ? 1 : 0) }
@@ -2426,6 +2478,7 @@ extension ExecutionCommand.ResetActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2450,6 +2503,7 @@ extension ExecutionCommand.ActivityOptions: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2474,6 +2528,7 @@ extension ExecutionCommand.Signal: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2498,6 +2553,7 @@ extension ExecutionCommand.Cancel: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2522,6 +2578,7 @@ extension ExecutionCommand.Terminate: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2546,6 +2603,7 @@ extension ExecutionCommand.Pause: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2570,6 +2628,7 @@ extension ExecutionCommand.Unpause: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2614,6 +2673,7 @@ extension ExecutionCommand.StartWorkflowTask: ProtobufMapped {
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartTask.version"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.version.isEmpty { writer.text(60, self.version) }
         if self.isFromStickyQueue { writer.varint(6, self.isFromStickyQueue ? 1 : 0) }
@@ -2645,6 +2705,7 @@ extension ExecutionCommand.ReturnWorkflowTask: ProtobufMapped {
             token: try FieldReader.messageOrBlank(raw.pointee.token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2674,6 +2735,7 @@ extension ExecutionCommand.ReclaimTask: ProtobufMapped {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.ReclaimTask.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(2, self.requestID) }
         do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
@@ -2706,6 +2768,7 @@ extension ExecutionCommand.CompleteWorkflowTask: ProtobufMapped {
             functions: try FieldReader.list(raw.pointee.n_functions, raw.pointee.functions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.CompleteWorkflowTask.functions") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.functions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
@@ -2716,7 +2779,7 @@ extension ExecutionCommand.CompleteWorkflowTask: ProtobufMapped {
 public struct ChildFunction: ComparedByEncoding {
     public var type: String
     /// Version 0: the node that took the answer has no such function.
-    public var state: FunctionState?
+    public var state: Optional<FunctionState>
 
     public init(type: String = "", state: FunctionState? = nil) {
         self.type = type
@@ -2743,6 +2806,7 @@ extension ChildFunction: ProtobufMessage {
             state: try FieldReader.message(raw.pointee.state))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.state { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.type.isEmpty { writer.text(1, self.type) }
@@ -2771,6 +2835,7 @@ extension ExecutionCommand.FailWorkflowTask: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
         do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
@@ -2816,6 +2881,7 @@ extension ExecutionCommand.StartActivity: ProtobufMapped {
             version: try FieldReader.text(raw.pointee.version, "raftoral.engine.StartActivity.version"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.version.isEmpty { writer.text(60, self.version) }
         if !self.taskQueue.isEmpty { writer.text(6, self.taskQueue) }
@@ -2846,6 +2912,7 @@ extension ExecutionCommand.ReturnActivity: ProtobufMapped {
             token: try FieldReader.messageOrBlank(raw.pointee.token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.token.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -2853,7 +2920,7 @@ extension ExecutionCommand.ReturnActivity: ProtobufMapped {
 
 /// Which activity a worker or somebody else reports about: by its token, or by the ids of its workflow, run and activity.
 public struct ActivityTarget: ComparedByEncoding {
-    public var token: TaskToken?
+    public var token: Optional<TaskToken>
     public var workflowID: String
     public var runID: String
     public var activityID: String
@@ -2887,6 +2954,7 @@ extension ActivityTarget: ProtobufMessage {
             activityID: try FieldReader.text(raw.pointee.activity_id, "raftoral.engine.ActivityTarget.activity_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.activityID.isEmpty { writer.text(4, self.activityID) }
         if !self.runID.isEmpty { writer.text(3, self.runID) }
@@ -2959,6 +3027,7 @@ extension ExecutionCommand.EndActivity: ProtobufMapped {
             heartbeatDetails: FieldReader.bytes(raw.pointee.heartbeat_details))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.heartbeatDetails.isEmpty { writer.bytes(5, self.heartbeatDetails) }
         if !self.content.isEmpty { writer.bytes(4, self.content) }
@@ -2993,6 +3062,7 @@ extension ExecutionCommand.Heartbeat: ProtobufMapped {
             identity: try FieldReader.text(raw.pointee.identity, "raftoral.engine.Heartbeat.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(3, self.identity) }
         if !self.details.isEmpty { writer.bytes(2, self.details) }
@@ -3005,7 +3075,7 @@ extension ExecutionCommand {
     public struct Advance: Equatable, Sendable {
         public var run: LogIndex
         /// For the child that the run starts next.
-        public var former: FormerRun?
+        public var former: Optional<FormerRun>
 
         public init(run: LogIndex = 0, former: FormerRun? = nil) {
             self.run = run
@@ -3024,6 +3094,7 @@ extension ExecutionCommand.Advance: ProtobufMapped {
             former: try FieldReader.message(raw.pointee.former))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.former { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
@@ -3053,6 +3124,7 @@ extension ExecutionCommand.SearchAttributes: ProtobufMapped {
             removed: try FieldReader.list(raw.pointee.n_removed, raw.pointee.removed) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.ChangeSearchAttributes.removed") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.removed.reversed() { writer.text(2, element) }
         if !self.added.isEmpty { for (key, element) in FieldWriter.descending(self.added) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
@@ -3089,6 +3161,7 @@ extension HistoryPosition: ProtobufMessage {
             nextEventID: raw.pointee.next_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nextEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nextEventID)) }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
@@ -3106,10 +3179,10 @@ public struct ExecutionState: ComparedByEncoding {
     public var closedIndex: LogIndex
     /// Of the last workflow task that was completed.
     public var previousStartedEventID: Int64
-    public var sticky: Temporal.StickyExecutionAttributes?
+    public var sticky: Optional<Temporal.StickyExecutionAttributes>
     /// Of the next workflow task, from 1.
     public var nextAttempt: Int32
-    public var workflowTask: PendingWorkflowTask?
+    public var workflowTask: Optional<PendingWorkflowTask>
     public var activities: [PendingActivity]
     public var timers: [PendingTimer]
     /// What came while a workflow task was out, without event ids.
@@ -3125,9 +3198,9 @@ public struct ExecutionState: ComparedByEncoding {
     /// 0: never.
     public var chainExpiresMilliseconds: Int64
     public var attempt: Int32
-    public var parent: ParentExecution?
+    public var parent: Optional<ParentExecution>
     /// Of the tree of children; none: this run.
-    public var root: Temporal.WorkflowExecution?
+    public var root: Optional<Temporal.WorkflowExecution>
     public var children: [PendingChild]
     public var outbox: [OutgoingMessage]
     /// In the order in which they came.
@@ -3144,7 +3217,7 @@ public struct ExecutionState: ComparedByEncoding {
     public var eventCount: Int64
     public var historyByteCount: Int64
     /// None: workers execute the run.
-    public var function: FunctionState?
+    public var function: Optional<FunctionState>
     /// From protocol level 7 on.
     /// when the last ones of `signal_request_ids` came.
     public var signalMilliseconds: [Int64]
@@ -3174,10 +3247,10 @@ public struct ExecutionState: ComparedByEncoding {
     public var namespace: UInt32
     /// The run goes once it has delivered its messages.
     public var isDeleted: Bool
-    public var versioningBox: VersioningBox?
-    public var limitsBox: LimitsBox?
+    public var versioningBox: Optional<VersioningBox>
+    public var limitsBox: Optional<LimitsBox>
     /// None: no limit applies to it.
-    public var slot: Slot?
+    public var slot: Optional<Slot>
     /// From protocol level 8 on. A loan is named by the entry that made it.
     /// not 0: a child has the slot.
     public var lentIndex: LogIndex
@@ -3185,16 +3258,16 @@ public struct ExecutionState: ComparedByEncoding {
     public var borrowedIndex: LogIndex
     public var lingeringAttempts: [LingeringAttempt]
     /// None: it began here, and is not held.
-    public var transfer: RunTransfer?
+    public var transfer: Optional<RunTransfer>
     /// None: its code has run without a failure the last time.
-    public var trouble: Trouble?
+    public var trouble: Optional<Trouble>
     /// The last ones; the run is paused unless the very last is over.
     public var pauses: [WorkflowPause]
     /// The open Nexus operations that it has called.
     public var operations: [PendingOperation]
     /// Each keeps its place.
     public var callbacks: [PendingCallback]
-    public var standalone: Standalone?
+    public var standalone: Optional<Standalone>
     /// How often entries have changed the run.
     public var transitionCount: Int64
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
@@ -3362,6 +3435,7 @@ extension ExecutionState: ProtobufMessage {
             buildPlace: raw.pointee.build_place)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.transfer { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         switch self.limitsBox {
@@ -3569,6 +3643,7 @@ extension Trouble: ProtobufMessage {
             position: raw.pointee.position)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.position != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.position)) }
         if !self.step.isEmpty { writer.text(8, self.step) }
@@ -3623,6 +3698,7 @@ extension WorkflowPause: ProtobufMessage {
             unpauseRequestID: try FieldReader.text(raw.pointee.unpause_request_id, "raftoral.engine.WorkflowPause.unpause_request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.unpauseRequestID.isEmpty { writer.text(6, self.unpauseRequestID) }
         if self.isOver { writer.varint(5, self.isOver ? 1 : 0) }
@@ -3664,6 +3740,7 @@ extension AttachedRequest: ProtobufMessage {
             eventID: raw.pointee.event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.eventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventID)) }
         if !self.requestID.isEmpty { writer.text(1, self.requestID) }
@@ -3726,6 +3803,7 @@ extension FunctionState: ProtobufMessage {
             hasUniqueKeys: raw.pointee.has_unique_keys != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.hasUniqueKeys { writer.varint(130, self.hasUniqueKeys ? 1 : 0) }
         if self.parkedEventCount != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.parkedEventCount)) }
@@ -3745,7 +3823,7 @@ public struct ParentExecution: ComparedByEncoding {
         @usableFromInline var run: LogIndex
         @usableFromInline var initiatedEventID: Int64
         @usableFromInline var execution: Temporal.WorkflowExecution
-        @usableFromInline var root: Temporal.WorkflowExecution?
+        @usableFromInline var root: Optional<Temporal.WorkflowExecution>
         @usableFromInline var slots: [Slot]
         init(run: LogIndex, initiatedEventID: Int64, execution: Temporal.WorkflowExecution, root: Temporal.WorkflowExecution?, slots: [Slot]) {
             self.run = run
@@ -3809,6 +3887,7 @@ extension ParentExecution: ProtobufMessage {
             slots: try FieldReader.list(raw.pointee.n_slots, raw.pointee.slots) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ParentExecution.slots") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.slots.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
         if let value = self.root { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -3861,6 +3940,7 @@ extension PendingChild: ProtobufMessage {
             asksForSlot: raw.pointee.asks_for_slot != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.asksForSlot { writer.varint(6, self.asksForSlot ? 1 : 0) }
         if self.parentClosePolicy.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.parentClosePolicy.rawValue)) }
@@ -3875,9 +3955,9 @@ extension PendingChild: ProtobufMessage {
 public struct OutgoingMessage: ComparedByEncoding {
     public var initiatedEventID: Int64
     public var userMetadata: [UInt8]
-    public var content: Content?
+    public var content: Optional<Content>
     /// Of the child.
-    public var function: FunctionState?
+    public var function: Optional<FunctionState>
 
     public init(initiatedEventID: Int64 = 0, userMetadata: [UInt8] = [], content: Content? = nil, function: FunctionState? = nil) {
         self.initiatedEventID = initiatedEventID
@@ -3921,6 +4001,7 @@ extension OutgoingMessage: ProtobufMessage {
             function: try FieldReader.message(raw.pointee.function))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.content {
         case .completion(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(80, since: mark) }
@@ -3989,6 +4070,7 @@ extension ChildEnd: ProtobufMessage {
             event: try FieldReader.messageOrBlank(raw.pointee.event))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.event.write(to: &writer); writer.header(2, since: mark) }
         if self.run.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.run.rawValue)) }
@@ -4030,6 +4112,7 @@ extension Adoption: ProtobufMessage {
             importedCount: raw.pointee.imported_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.importedCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.importedCount)) }
         if !self.runID.isEmpty { writer.text(2, self.runID) }
@@ -4067,6 +4150,7 @@ extension ParentClosed: ProtobufMessage {
             policy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.policy.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.policy.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.policy.rawValue)) }
         do { let mark = writer.count; self.child.write(to: &writer); writer.header(1, since: mark) }
@@ -4077,7 +4161,7 @@ public struct WorkflowUpdate: ComparedByEncoding {
     public var updateID: String
     public var admittedIndex: LogIndex
     /// Until a worker has accepted it.
-    public var request: Temporal.Request?
+    public var request: Optional<Temporal.Request>
     public var acceptedEventID: Int64
     public var completedEventID: Int64
     /// After a reset: workers find the update in the history, and get no message.
@@ -4132,6 +4216,7 @@ extension WorkflowUpdate: ProtobufMessage {
             nexusContext: FieldReader.bytes(raw.pointee.nexus_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nexusContext.isEmpty { writer.bytes(96, self.nexusContext) }
         for element in self.attachedRequests.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(95, since: mark) } }
@@ -4153,7 +4238,7 @@ public struct PendingWorkflowTask: ComparedByEncoding {
         @usableFromInline var attempt: Int32
         @usableFromInline var scheduledMilliseconds: Int64
         @usableFromInline var originalScheduledMilliseconds: Int64
-        @usableFromInline var taskQueue: Temporal.TaskQueue?
+        @usableFromInline var taskQueue: Optional<Temporal.TaskQueue>
         @usableFromInline var startedIndex: LogIndex
         @usableFromInline var startedMilliseconds: Int64
         @usableFromInline var identity: String
@@ -4305,6 +4390,7 @@ extension PendingWorkflowTask: ProtobufMessage {
             extendedMilliseconds: raw.pointee.extended_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.extendedMilliseconds != 0 { writer.varint(162, UInt64(truncatingIfNeeded: self.extendedMilliseconds)) }
         for element in self.deliveredUpdateIDs.reversed() { writer.text(161, element) }
@@ -4343,12 +4429,12 @@ public struct PendingActivity: ComparedByEncoding {
         @usableFromInline var lastFailure: [UInt8]
         @usableFromInline var cancelRequestedEventID: Int64
         @usableFromInline var endedMilliseconds: Int64
-        @usableFromInline var pause: ActivityPause?
+        @usableFromInline var pause: Optional<ActivityPause>
         @usableFromInline var isReset: Bool
         @usableFromInline var clearsHeartbeat: Bool
         @usableFromInline var tokenCheck: UInt64
         @usableFromInline var optionByteCount: Int64
-        @usableFromInline var slot: Slot?
+        @usableFromInline var slot: Optional<Slot>
         @usableFromInline var isHeld: Bool
         @usableFromInline var version: String
         @usableFromInline var controlFingerprints: [Int64]
@@ -4543,6 +4629,7 @@ extension PendingActivity: ProtobufMessage {
             controlFingerprints: FieldReader.numbers(raw.pointee.n_control_fingerprints, raw.pointee.control_fingerprints))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.controlFingerprints.isEmpty { let mark = writer.count; for element in self.controlFingerprints.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(161, since: mark) }
         if !self.version.isEmpty { writer.text(160, self.version) }
@@ -4607,6 +4694,7 @@ extension ActivityPause: ProtobufMessage {
             keepsDeadline: raw.pointee.keeps_deadline != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.keepsDeadline { writer.varint(70, self.keepsDeadline ? 1 : 0) }
         if !self.reason.isEmpty { writer.text(3, self.reason) }
@@ -4647,6 +4735,7 @@ extension PendingTimer: ProtobufMessage {
             fireMilliseconds: raw.pointee.fire_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.fireMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.fireMilliseconds)) }
         if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }

@@ -215,6 +215,7 @@ extension ImportJournal: ProtobufMessage {
             notes: try FieldReader.list(raw.pointee.n_notes, raw.pointee.notes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.ImportJournal.notes") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.notes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
         if self.releasedCount != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.releasedCount)) }
@@ -261,6 +262,7 @@ extension JournalNote: ProtobufMessage {
             value: FieldReader.bytes(raw.pointee.value))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.value.isEmpty { writer.bytes(2, self.value) }
         if !self.key.isEmpty { writer.text(1, self.key) }
@@ -361,6 +363,7 @@ extension RunTransfer: ProtobufMessage {
             isBackdated: raw.pointee.is_backdated != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isBackdated { writer.varint(8, self.isBackdated ? 1 : 0) }
         if self.isFinal { writer.varint(7, self.isFinal ? 1 : 0) }
@@ -406,6 +409,7 @@ extension ExecutionCommand.BeginImport: ProtobufMapped {
             sourceRetentionMilliseconds: raw.pointee.source_retention_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.sourceRetentionMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.sourceRetentionMilliseconds)) }
         if self.closesNamespace { writer.varint(4, self.closesNamespace ? 1 : 0) }
@@ -442,6 +446,7 @@ extension ExecutionCommand.UpdateImport: ProtobufMapped {
             notes: try FieldReader.list(raw.pointee.n_notes, raw.pointee.notes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.UpdateImport.notes") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.notes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if self.phase.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.phase.rawValue)) }
@@ -485,6 +490,7 @@ extension ExecutionCommand.ImportRun: ProtobufMapped {
             pieceByteCount: raw.pointee.piece_byte_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.pieceByteCount != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.pieceByteCount)) }
         if !self.pieceID.isEmpty { writer.text(5, self.pieceID) }
@@ -528,6 +534,7 @@ extension ImportContent: ProtobufMessage {
             sourceDescription: FieldReader.bytes(raw.pointee.source_description))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.sourceDescription.isEmpty { writer.bytes(3, self.sourceDescription) }
         if !self.history.isEmpty { writer.bytes(2, self.history) }
@@ -563,6 +570,7 @@ extension ExecutionCommand.MarkRun: ProtobufMapped {
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.engine.MarkRun.problem"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.problem.isEmpty { writer.text(4, self.problem) }
         if self.stage.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.stage.rawValue)) }
@@ -598,6 +606,7 @@ extension ExecutionCommand.HoldRun: ProtobufMapped {
             isForced: raw.pointee.is_forced != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isForced { writer.varint(3, self.isForced ? 1 : 0) }
         if !self.holder.isEmpty { writer.text(2, self.holder) }
@@ -628,6 +637,7 @@ extension ExecutionCommand.ReleaseRun: ProtobufMapped {
             importID: try FieldReader.text(raw.pointee.import_id, "raftoral.engine.ReleaseRun.import_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.importID.isEmpty { writer.text(2, self.importID) }
         do { let mark = writer.count; self.execution.write(to: &writer); writer.header(1, since: mark) }
@@ -658,6 +668,7 @@ extension ExecutionCommand.DiscardRun: ProtobufMapped {
             importID: try FieldReader.text(raw.pointee.import_id, "raftoral.engine.DiscardRun.import_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.importID.isEmpty { writer.text(2, self.importID) }
         do { let mark = writer.count; self.execution.write(to: &writer); writer.header(1, since: mark) }

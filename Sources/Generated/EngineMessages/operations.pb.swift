@@ -80,6 +80,7 @@ extension ExecutionCommand.PutEndpoint: ProtobufMapped {
             keyHigh: raw.pointee.key_high)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.keyHigh != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.keyHigh)) }
         if self.keyLow != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.keyLow)) }
@@ -111,6 +112,7 @@ extension ExecutionCommand.DeleteEndpoint: ProtobufMapped {
             version: raw.pointee.version)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
         if !self.id.isEmpty { writer.text(1, self.id) }
@@ -154,6 +156,7 @@ extension ExecutionCommand.EndNexusAttempt: ProtobufMapped {
             callbackNumber: raw.pointee.callback_number)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.callbackNumber != 0 { writer.varint(90, UInt64(truncatingIfNeeded: self.callbackNumber)) }
         do { let mark = writer.count; self.outcome.write(to: &writer); writer.header(5, since: mark) }
@@ -187,6 +190,7 @@ extension ExecutionCommand.CompleteOperation: ProtobufMapped {
             outcome: try FieldReader.messageOrBlank(raw.pointee.outcome))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.outcome.write(to: &writer); writer.header(2, since: mark) }
         if !self.token.isEmpty { writer.text(1, self.token) }
@@ -221,6 +225,7 @@ extension ExecutionCommand.ResendCallbacks: ProtobufMapped {
             dismisses: raw.pointee.dismisses != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.dismisses { writer.varint(3, self.dismisses ? 1 : 0) }
         if !self.origin.isEmpty { writer.text(2, self.origin) }
@@ -275,6 +280,7 @@ extension NexusOutcome: ProtobufMessage {
             retryAfterMilliseconds: raw.pointee.retry_after_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.retryAfterMilliseconds != 0 { writer.varint(150, UInt64(truncatingIfNeeded: self.retryAfterMilliseconds)) }
         if self.startedMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
@@ -326,6 +332,7 @@ extension NexusAttempts: ProtobufMessage {
             lastFailure: FieldReader.bytes(raw.pointee.last_failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.lastFailure.isEmpty { writer.bytes(5, self.lastFailure) }
         if self.endedMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.endedMilliseconds)) }
@@ -344,7 +351,7 @@ public struct PendingOperation: ComparedByEncoding {
     public var startedMilliseconds: Int64
     public var token: String
     public var attempts: NexusAttempts
-    public var cancellation: OperationCancellation?
+    public var cancellation: Optional<OperationCancellation>
 
     public init(scheduledEventID: Int64 = 0, scheduled: Temporal.NexusOperationScheduledEventAttributes, scheduledMilliseconds: Int64 = 0, startedMilliseconds: Int64 = 0, token: String = "", attempts: NexusAttempts, cancellation: OperationCancellation? = nil) {
         self.scheduledEventID = scheduledEventID
@@ -381,6 +388,7 @@ extension PendingOperation: ProtobufMessage {
             cancellation: try FieldReader.message(raw.pointee.cancellation))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.cancellation { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         do { let mark = writer.count; self.attempts.write(to: &writer); writer.header(6, since: mark) }
@@ -429,6 +437,7 @@ extension OperationCancellation: ProtobufMessage {
             attempts: try FieldReader.messageOrBlank(raw.pointee.attempts))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.attempts.write(to: &writer); writer.header(4, since: mark) }
         if self.requestedMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.requestedMilliseconds)) }
@@ -476,6 +485,7 @@ extension OperationReference: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.engine.OperationReference.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(4, self.requestID) }
         if self.run.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.run.rawValue)) }
@@ -492,7 +502,7 @@ public struct PendingCallback: ComparedByEncoding {
     public var state: Temporal.CallbackState
     public var attempts: NexusAttempts
     /// None: it has no token of this cluster.
-    public var caller: OperationReference?
+    public var caller: Optional<OperationReference>
     /// Its start has found the workflow running.
     public var isAttached: Bool
     /// Of `callback`.
@@ -547,6 +557,7 @@ extension PendingCallback: ProtobufMessage {
             isDismissed: raw.pointee.is_dismissed != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isDismissed { writer.varint(150, self.isDismissed ? 1 : 0) }
         if self.outcomeEventID != 0 { writer.varint(96, UInt64(truncatingIfNeeded: self.outcomeEventID)) }
@@ -568,7 +579,7 @@ public struct OperationCompletion: ComparedByEncoding {
     public var callbackPlace: Int32
     public var caller: OperationReference
     /// None: the end of the sender.
-    public var outcome: NexusOutcome?
+    public var outcome: Optional<NexusOutcome>
 
     public init(callbackPlace: Int32 = 0, caller: OperationReference, outcome: NexusOutcome? = nil) {
         self.callbackPlace = callbackPlace
@@ -597,6 +608,7 @@ extension OperationCompletion: ProtobufMessage {
             outcome: try FieldReader.message(raw.pointee.outcome))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         do { let mark = writer.count; self.caller.write(to: &writer); writer.header(2, since: mark) }

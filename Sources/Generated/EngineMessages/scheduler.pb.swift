@@ -15,7 +15,7 @@ extension ExecutionCommand {
         public var definition: ScheduleDefinition
         public var policies: Temporal.SchedulePolicies
         public var state: Temporal.ScheduleState
-        public var patch: Temporal.SchedulePatch?
+        public var patch: Optional<Temporal.SchedulePatch>
 
         public init(scheduleID: String = "", requestID: String = "", definition: ScheduleDefinition, policies: Temporal.SchedulePolicies, state: Temporal.ScheduleState, patch: Temporal.SchedulePatch? = nil) {
             self.scheduleID = scheduleID
@@ -42,6 +42,7 @@ extension ExecutionCommand.CreateSchedule: ProtobufMapped {
             patch: try FieldReader.message(raw.pointee.patch))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.patch { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
         do { let mark = writer.count; self.state.write(to: &writer); writer.header(5, since: mark) }
@@ -87,6 +88,7 @@ extension ExecutionCommand.UpdateSchedule: ProtobufMapped {
             conflictToken: FieldReader.bytes(raw.pointee.conflict_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.conflictToken.isEmpty { writer.bytes(6, self.conflictToken) }
         do { let mark = writer.count; self.state.write(to: &writer); writer.header(5, since: mark) }
@@ -122,6 +124,7 @@ extension ExecutionCommand.PatchSchedule: ProtobufMapped {
             patch: try FieldReader.messageOrBlank(raw.pointee.patch))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.patch.write(to: &writer); writer.header(3, since: mark) }
         if !self.requestID.isEmpty { writer.text(2, self.requestID) }
@@ -148,6 +151,7 @@ extension ExecutionCommand.DeleteSchedule: ProtobufMapped {
             scheduleID: try FieldReader.text(raw.pointee.schedule_id, "raftoral.engine.DeleteSchedule.schedule_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.scheduleID.isEmpty { writer.text(1, self.scheduleID) }
     }
@@ -191,6 +195,7 @@ extension ExecutionCommand.AdvanceSchedule: ProtobufMapped {
             ownerIncarnation: try FieldReader.identifier(raw.pointee.owner_incarnation, "raftoral.engine.AdvanceSchedule.owner_incarnation"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.ownerIncarnation.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.ownerIncarnation.rawValue)) }
         if self.owner.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.owner.rawValue)) }
@@ -206,12 +211,12 @@ extension ExecutionCommand {
     public struct ImportSchedule: Equatable, Sendable {
         public var scheduleID: String
         public var conflictToken: [UInt8]
-        public var state: Temporal.ScheduleState?
+        public var state: Optional<Temporal.ScheduleState>
         /// Its counts and recent actions.
-        public var info: Temporal.ScheduleInfo?
+        public var info: Optional<Temporal.ScheduleInfo>
         public var cursorSeconds: Int64
-        public var running: ScheduledRun?
-        public var outcome: ScheduleOutcome?
+        public var running: Optional<ScheduledRun>
+        public var outcome: Optional<ScheduleOutcome>
 
         public init(scheduleID: String = "", conflictToken: [UInt8] = [], state: Temporal.ScheduleState? = nil, info: Temporal.ScheduleInfo? = nil, cursorSeconds: Int64 = 0, running: ScheduledRun? = nil, outcome: ScheduleOutcome? = nil) {
             self.scheduleID = scheduleID
@@ -240,6 +245,7 @@ extension ExecutionCommand.ImportSchedule: ProtobufMapped {
             outcome: try FieldReader.message(raw.pointee.outcome))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if let value = self.running { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
@@ -271,6 +277,7 @@ extension ExecutionCommand.TimeZone: ProtobufMapped {
             rules: try FieldReader.messageOrBlank(raw.pointee.rules))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.rules.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -314,6 +321,7 @@ extension TimeZoneRules: ProtobufMessage {
             offsetSeconds: FieldReader.numbers(raw.pointee.n_offset_seconds, raw.pointee.offset_seconds))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.offsetSeconds.isEmpty { let mark = writer.count; for element in self.offsetSeconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
         if !self.changeSeconds.isEmpty { let mark = writer.count; for element in self.changeSeconds.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(3, since: mark) }
@@ -327,8 +335,8 @@ public struct ScheduleDefinition: ComparedByEncoding {
     /// Only structured calendars and intervals.
     public var spec: Temporal.ScheduleSpec
     public var action: Temporal.NewWorkflowExecutionInfo
-    public var memo: Temporal.Memo?
-    public var searchAttributes: Temporal.SearchAttributes?
+    public var memo: Optional<Temporal.Memo>
+    public var searchAttributes: Optional<Temporal.SearchAttributes>
     /// Of a Swift workflow, on the node that was asked.
     public var functionVersion: UInt32
 
@@ -363,6 +371,7 @@ extension ScheduleDefinition: ProtobufMessage {
             functionVersion: raw.pointee.function_version)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.functionVersion != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.functionVersion)) }
         if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -392,7 +401,7 @@ public struct ScheduleProgress: ComparedByEncoding {
     public var buffer: [BufferedAction]
     public var backfills: [PendingBackfill]
     /// That later actions overlap with.
-    public var running: ScheduledRun?
+    public var running: Optional<ScheduledRun>
     public var recent: [Temporal.ScheduleActionResult]
     public var actionCount: Int64
     public var missedCount: Int64
@@ -477,6 +486,7 @@ extension ScheduleProgress: ProtobufMessage {
             blockedMilliseconds: raw.pointee.blocked_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.blockedMilliseconds != 0 { writer.varint(23, UInt64(truncatingIfNeeded: self.blockedMilliseconds)) }
         if self.blockedCount != 0 { writer.varint(22, UInt64(truncatingIfNeeded: self.blockedCount)) }
@@ -534,6 +544,7 @@ extension PastPause: ProtobufMessage {
             throughSeconds: raw.pointee.through_seconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.throughSeconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.throughSeconds)) }
         if self.afterSeconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.afterSeconds)) }
@@ -593,6 +604,7 @@ extension BufferedAction: ProtobufMessage {
             isRestored: raw.pointee.is_restored != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isRestored { writer.varint(8, self.isRestored ? 1 : 0) }
         if self.suffix != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.suffix)) }
@@ -644,6 +656,7 @@ extension PendingBackfill: ProtobufMessage {
             isRestored: raw.pointee.is_restored != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isRestored { writer.varint(5, self.isRestored ? 1 : 0) }
         if self.followsPolicy { writer.varint(4, self.followsPolicy ? 1 : 0) }
@@ -685,6 +698,7 @@ extension ScheduledRun: ProtobufMessage {
             isCancelRequested: raw.pointee.cancel_requested != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isCancelRequested { writer.varint(3, self.isCancelRequested ? 1 : 0) }
         if !self.firstRunID.isEmpty { writer.text(2, self.firstRunID) }
@@ -724,6 +738,7 @@ extension ScheduleOutcome: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(2, self.failure) }
         if !self.result.isEmpty { writer.bytes(1, self.result) }

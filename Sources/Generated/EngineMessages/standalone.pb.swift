@@ -31,6 +31,7 @@ extension ExecutionCommand.StartStandaloneActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
         if !self.runID.isEmpty { writer.text(1, self.runID) }
@@ -56,6 +57,7 @@ extension ExecutionCommand.CancelStandaloneActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -80,6 +82,7 @@ extension ExecutionCommand.TerminateStandaloneActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -105,6 +108,7 @@ extension ExecutionCommand.DeleteStandaloneActivity: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -118,7 +122,7 @@ public struct StandaloneActivity: ComparedByEncoding {
     public var heartbeatCount: Int64
     /// Of the last one.
     public var heartbeatMilliseconds: Int64
-    public var cancellation: StandaloneActivity.Cancellation?
+    public var cancellation: Optional<StandaloneActivity.Cancellation>
     /// Of the termination; below protocol level 8 also of the last pause, unpause or reset.
     public var controlRequestID: String
     /// Of later starts that have found it running.
@@ -161,6 +165,7 @@ extension StandaloneActivity: ProtobufMessage {
             nexusContext: FieldReader.bytes(raw.pointee.nexus_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nexusContext.isEmpty { writer.bytes(95, self.nexusContext) }
         for element in self.attachedLinks.reversed() { writer.bytes(6, element) }
@@ -197,6 +202,7 @@ extension StandaloneActivity.Cancellation: ProtobufMapped {
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.engine.StandaloneActivity.Cancellation.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(3, self.reason) }
         if !self.identity.isEmpty { writer.text(2, self.identity) }
@@ -227,6 +233,7 @@ extension ExecutionCommand.StartStandaloneOperation: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(2, since: mark) }
         if !self.runID.isEmpty { writer.text(1, self.runID) }
@@ -252,6 +259,7 @@ extension ExecutionCommand.CancelStandaloneOperation: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -276,6 +284,7 @@ extension ExecutionCommand.TerminateStandaloneOperation: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -301,6 +310,7 @@ extension ExecutionCommand.DeleteStandaloneOperation: ProtobufMapped {
             request: try FieldReader.messageOrBlank(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.request.write(to: &writer); writer.header(1, since: mark) }
     }
@@ -351,6 +361,7 @@ extension StandaloneOperation: ProtobufMessage {
             ended: try FieldReader.list(raw.pointee.n_ended, raw.pointee.ended) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.StandaloneOperation.ended") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.ended.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         for element in self.links.reversed() { writer.bytes(5, element) }

@@ -56,6 +56,7 @@ extension DeploymentRecord: ProtobufMessage {
             versions: try FieldReader.list(raw.pointee.n_versions, raw.pointee.versions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.DeploymentRecord.versions") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.versions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
         do { let mark = writer.count; self.routing.write(to: &writer); writer.header(6, since: mark) }
@@ -125,6 +126,7 @@ extension DeploymentRouting: ProtobufMessage {
             manager: try FieldReader.text(raw.pointee.manager, "raftoral.engine.DeploymentRouting.manager"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.manager.isEmpty { writer.text(10, self.manager) }
         if self.percentageMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.percentageMilliseconds)) }
@@ -200,6 +202,7 @@ extension VersionRecord: ProtobufMessage {
             drainageMilliseconds: raw.pointee.drainage_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.drainageMilliseconds != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.drainageMilliseconds)) }
         if self.deactivatedMilliseconds != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.deactivatedMilliseconds)) }
@@ -244,6 +247,7 @@ extension VersionQueue: ProtobufMessage {
             type: Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: raw.pointee.type.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.type.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.type.rawValue)) }
         if !self.name.isEmpty { writer.text(1, self.name) }
@@ -256,7 +260,7 @@ public struct RunVersioning: ComparedByEncoding {
     public var behavior: Temporal.VersioningBehavior
     public var version: String
     /// With its `oneof` set.
-    public var forced: Temporal.VersioningOverride?
+    public var forced: Optional<Temporal.VersioningOverride>
     /// Of the worker that has got the last workflow task.
     public var taskVersion: String
     /// No activity begins before a workflow task has completed.
@@ -270,9 +274,9 @@ public struct RunVersioning: ComparedByEncoding {
     /// As the last workflow task has told its worker.
     public var isTargetChanged: Bool
     /// The target of which a workflow task has told.
-    public var notifiedTarget: String?
+    public var notifiedTarget: Optional<String>
     /// An earlier run has learned of it, and has continued on its own version.
-    public var declinedTarget: String?
+    public var declinedTarget: Optional<String>
     /// The last ones.
     public var usedVersions: [String]
     /// From protocol level 8 on.
@@ -332,6 +336,7 @@ extension RunVersioning: ProtobufMessage {
             busyVersions: try FieldReader.list(raw.pointee.n_busy_versions, raw.pointee.busy_versions) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.engine.RunVersioning.busy_versions") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.busyVersions.reversed() { writer.text(15, element) }
         if !self.unversionedDeployment.isEmpty { writer.text(14, self.unversionedDeployment) }

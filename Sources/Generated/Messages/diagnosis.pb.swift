@@ -200,6 +200,7 @@ extension GetOverviewRequest: ProtobufMessage {
             withSummary: raw.pointee.with_summary != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.withSummary { writer.varint(3, self.withSummary ? 1 : 0) }
         if self.allNamespaces { writer.varint(2, self.allNamespaces ? 1 : 0) }
@@ -244,9 +245,9 @@ public struct GetOverviewResponse: WireMessage {
     /// Of the caller in the namespace: reader, operator or admin.
     public var role: String
     /// None: the request is for all namespaces.
-    public var usage: NamespaceUsage?
+    public var usage: Optional<NamespaceUsage>
     /// With `with_summary` or `all_namespaces`.
-    public var summary: OverallSummary?
+    public var summary: Optional<OverallSummary>
     /// The largest groups; that with the newest failure first.
     public var failures: [FailureGroup]
     /// Of groups.
@@ -327,6 +328,7 @@ extension GetOverviewResponse: ProtobufMessage {
             failedCount: raw.pointee.failed_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.failedCount != 0 { writer.varint(183, UInt64(truncatingIfNeeded: self.failedCount)) }
         if self.omittedFailureCount != 0 { writer.varint(182, UInt64(truncatingIfNeeded: self.omittedFailureCount)) }
@@ -393,6 +395,7 @@ extension OverallSummary: ProtobufMessage {
             namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.OverallSummary.namespaces") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if !self.verdict.isEmpty { writer.text(2, self.verdict) }
@@ -446,6 +449,7 @@ extension NamespaceSummary: ProtobufMessage {
             role: try FieldReader.text(raw.pointee.role, "raftoral.NamespaceSummary.role"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.role.isEmpty { writer.text(6, self.role) }
         if self.problemCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.problemCount)) }
@@ -507,6 +511,7 @@ extension FailureGroup: ProtobufMessage {
             isEstimate: raw.pointee.is_estimate != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isEstimate { writer.varint(8, self.isEstimate ? 1 : 0) }
         do { let mark = writer.count; self.newest.write(to: &writer); writer.header(7, since: mark) }
@@ -573,6 +578,7 @@ extension RunFailure: ProtobufMessage {
             resetRunID: try FieldReader.text(raw.pointee.reset_run_id, "raftoral.RunFailure.reset_run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.resetRunID.isEmpty { writer.text(8, self.resetRunID) }
         if !self.query.isEmpty { writer.text(7, self.query) }
@@ -615,6 +621,7 @@ extension GetFailuresRequest: ProtobufMessage {
             runIDs: try FieldReader.list(raw.pointee.n_run_ids, raw.pointee.run_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetFailuresRequest.run_ids") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.runIDs.reversed() { writer.text(2, element) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -648,6 +655,7 @@ extension GetFailuresResponse: ProtobufMessage {
             failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GetFailuresResponse.failures") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.failures.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -683,6 +691,7 @@ extension SearchWorkflowsRequest: ProtobufMessage {
             text: try FieldReader.text(raw.pointee.text, "raftoral.SearchWorkflowsRequest.text"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.text.isEmpty { writer.text(2, self.text) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -728,6 +737,7 @@ extension SearchWorkflowsResponse: ProtobufMessage {
             otherQueries: try FieldReader.list(raw.pointee.n_other_queries, raw.pointee.other_queries) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.SearchWorkflowsResponse.other_queries") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.otherQueries.reversed() { writer.text(4, element) }
         if self.isPartial { writer.varint(3, self.isPartial ? 1 : 0) }
@@ -777,6 +787,7 @@ extension PlanRepairRequest: ProtobufMessage {
             eventID: raw.pointee.event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.eventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.eventID)) }
         if self.allowsRepeats { writer.varint(4, self.allowsRepeats ? 1 : 0) }
@@ -847,6 +858,7 @@ extension RepairPlan: ProtobufMessage {
             needsRepeats: raw.pointee.needs_repeats != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.needsRepeats { writer.varint(10, self.needsRepeats ? 1 : 0) }
         for element in self.warnings.reversed() { writer.text(9, element) }
@@ -898,6 +910,7 @@ extension RepeatedStep: ProtobufMessage {
             count: raw.pointee.count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.count != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.count)) }
         if !self.outcome.isEmpty { writer.text(3, self.outcome) }
@@ -952,6 +965,7 @@ extension RepairRunRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.RepairRunRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(7, self.requestID) }
         if !self.identity.isEmpty { writer.text(6, self.identity) }
@@ -967,7 +981,7 @@ public struct RepairRunResponse: WireMessage {
     /// Of the new run, as Temporal's API has it.
     public var runID: String
     /// None: the call was a repetition.
-    public var plan: RepairPlan?
+    public var plan: Optional<RepairPlan>
 
     public init(runID: String = "", plan: RepairPlan? = nil) {
         self.runID = runID
@@ -994,6 +1008,7 @@ extension RepairRunResponse: ProtobufMessage {
             plan: try FieldReader.message(raw.pointee.plan))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.plan { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.runID.isEmpty { writer.text(1, self.runID) }
@@ -1033,6 +1048,7 @@ extension PlanBatchRepairRequest: ProtobufMessage {
             allowsRepeats: raw.pointee.allows_repeats != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.allowsRepeats { writer.varint(3, self.allowsRepeats ? 1 : 0) }
         if !self.query.isEmpty { writer.text(2, self.query) }
@@ -1080,6 +1096,7 @@ extension PlanBatchRepairResponse: ProtobufMessage {
             warnings: try FieldReader.list(raw.pointee.n_warnings, raw.pointee.warnings) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.PlanBatchRepairResponse.warnings") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.warnings.reversed() { writer.text(5, element) }
         for element in self.repeatedSteps.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
@@ -1134,6 +1151,7 @@ extension StartBatchRepairRequest: ProtobufMessage {
             runsPerSecond: raw.pointee.runs_per_second)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.runsPerSecond != 0 { writer.fixed64(7, self.runsPerSecond.bitPattern) }
         if !self.identity.isEmpty { writer.text(6, self.identity) }
@@ -1167,6 +1185,7 @@ extension StartBatchRepairResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -1218,6 +1237,7 @@ extension StartBatchPauseRequest: ProtobufMessage {
             runsPerSecond: raw.pointee.runs_per_second)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.runsPerSecond != 0 { writer.fixed64(7, self.runsPerSecond.bitPattern) }
         if !self.identity.isEmpty { writer.text(6, self.identity) }
@@ -1251,6 +1271,7 @@ extension StartBatchPauseResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -1296,6 +1317,7 @@ extension NamespaceUsage: ProtobufMessage {
             callsPerSecondQuota: raw.pointee.calls_per_second_quota)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.callsPerSecondQuota != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.callsPerSecondQuota)) }
         if self.storedByteQuota != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.storedByteQuota)) }
@@ -1405,6 +1427,7 @@ extension WorkflowProblem: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "raftoral.Problem.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.deadlineMilliseconds != 0 { writer.varint(160, UInt64(truncatingIfNeeded: self.deadlineMilliseconds)) }
         if !self.scheduleID.isEmpty { writer.text(150, self.scheduleID) }
@@ -1462,6 +1485,7 @@ extension WaitCount: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "raftoral.WaitCount.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(3, self.query) }
         if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
@@ -1520,6 +1544,7 @@ extension TypeReport: ProtobufMessage {
             failedCounts: FieldReader.numbers(raw.pointee.n_failed_counts, raw.pointee.failed_counts))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failedCounts.isEmpty { let mark = writer.count; for element in self.failedCounts.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(8, since: mark) }
         if !self.endedCounts.isEmpty { let mark = writer.count; for element in self.endedCounts.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(7, since: mark) }
@@ -1588,6 +1613,7 @@ extension ClusterReport: ProtobufMessage {
             archiveMilliseconds: raw.pointee.archive_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.archiveMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.archiveMilliseconds)) }
         if self.backupMilliseconds != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.backupMilliseconds)) }
@@ -1612,7 +1638,7 @@ public struct NodeReport: WireMessage {
     public var diskProblem: String
     public var version: String
     /// None: it does not answer, or runs release 0.2.0.
-    public var facts: NodeFacts?
+    public var facts: Optional<NodeFacts>
     /// It runs with --non-voter.
     public var isNonVoter: Bool
     /// The node that has joined at its address and replaces it; 0: none.
@@ -1661,6 +1687,7 @@ extension NodeReport: ProtobufMessage {
             successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.NodeReport.successor_node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.successorNodeID.rawValue != 0 { writer.varint(21, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
         if self.isNonVoter { writer.varint(20, self.isNonVoter ? 1 : 0) }
@@ -1732,6 +1759,7 @@ extension NodeFacts: ProtobufMessage {
             problems: try FieldReader.list(raw.pointee.n_problems, raw.pointee.problems) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.NodeFacts.problems") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.problems.reversed() { writer.text(10, element) }
         if self.archiveMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.archiveMilliseconds)) }
@@ -1776,6 +1804,7 @@ extension ClusterEvent: ProtobufMessage {
             text: try FieldReader.text(raw.pointee.text, "raftoral.ClusterEvent.text"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.text.isEmpty { writer.text(2, self.text) }
         if self.milliseconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.milliseconds)) }
@@ -1812,6 +1841,7 @@ extension GetWaitsRequest: ProtobufMessage {
             runIDs: try FieldReader.list(raw.pointee.n_run_ids, raw.pointee.run_ids) { (element) throws(DecodingFailure) in try FieldReader.text(element, "raftoral.GetWaitsRequest.run_ids") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.runIDs.reversed() { writer.text(2, element) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -1848,6 +1878,7 @@ extension GetWaitsResponse: ProtobufMessage {
             nowMilliseconds: raw.pointee.now_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nowMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nowMilliseconds)) }
         for element in self.waits.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -1921,6 +1952,7 @@ extension RunWait: ProtobufMessage {
             stuckChildren: try FieldReader.list(raw.pointee.n_stuck_children, raw.pointee.stuck_children) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.RunWait.stuck_children") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.stuckChildren.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(13, since: mark) } }
         if !self.query.isEmpty { writer.text(12, self.query) }
@@ -1977,6 +2009,7 @@ extension StuckChild: ProtobufMessage {
             remedy: try FieldReader.text(raw.pointee.remedy, "raftoral.StuckChild.remedy"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.remedy.isEmpty { writer.text(6, self.remedy) }
         if !self.summary.isEmpty { writer.text(5, self.summary) }
@@ -2012,6 +2045,7 @@ extension ListQueuesRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListQueuesRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
@@ -2053,6 +2087,7 @@ extension ListQueuesResponse: ProtobufMessage {
             learnsAboutWorkers: raw.pointee.learns_about_workers != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.learnsAboutWorkers { writer.varint(4, self.learnsAboutWorkers ? 1 : 0) }
         if self.nowMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.nowMilliseconds)) }
@@ -2120,6 +2155,7 @@ extension QueueReport: ProtobufMessage {
             workerCount: raw.pointee.worker_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.workerCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.workerCount)) }
         if self.holdsTasksBack { writer.varint(9, self.holdsTasksBack ? 1 : 0) }
@@ -2163,6 +2199,7 @@ extension QueuePoller: ProtobufMessage {
             lastPollMilliseconds: raw.pointee.last_poll_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.lastPollMilliseconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.lastPollMilliseconds)) }
         if !self.identity.isEmpty { writer.text(1, self.identity) }
@@ -2214,6 +2251,7 @@ extension ResendCallbacksRequest: ProtobufMessage {
             pageToken: try FieldReader.text(raw.pointee.page_token, "raftoral.ResendCallbacksRequest.page_token"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.pageToken.isEmpty { writer.text(6, self.pageToken) }
         if self.dismisses { writer.varint(5, self.dismisses ? 1 : 0) }
@@ -2255,6 +2293,7 @@ extension ResendCallbacksResponse: ProtobufMessage {
             nextPageToken: try FieldReader.text(raw.pointee.next_page_token, "raftoral.ResendCallbacksResponse.next_page_token"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.text(2, self.nextPageToken) }
         if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
@@ -2288,6 +2327,7 @@ extension GetPollersRequest: ProtobufMessage {
             detailedNamespace: try FieldReader.text(raw.pointee.detailed_namespace, "raftoral.GetPollersRequest.detailed_namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.detailedNamespace.isEmpty { writer.text(1, self.detailedNamespace) }
     }
@@ -2326,6 +2366,7 @@ extension GetPollersResponse: ProtobufMessage {
             nowMilliseconds: raw.pointee.now_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nowMilliseconds != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.nowMilliseconds)) }
         if self.isComplete { writer.varint(2, self.isComplete ? 1 : 0) }
@@ -2338,7 +2379,7 @@ public struct PolledQueue: WireMessage {
     /// Without what the state store has.
     public var report: QueueReport
     /// None: no version of a worker deployment has the queue.
-    public var versions: QueueVersions?
+    public var versions: Optional<QueueVersions>
 
     public init(namespaceNumber: UInt32 = 0, report: QueueReport, versions: QueueVersions? = nil) {
         self.namespaceNumber = namespaceNumber
@@ -2367,6 +2408,7 @@ extension PolledQueue: ProtobufMessage {
             versions: try FieldReader.message(raw.pointee.versions))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.versions { do { let mark = writer.count; value.write(to: &writer); writer.header(60, since: mark) } }
         do { let mark = writer.count; self.report.write(to: &writer); writer.header(2, since: mark) }
@@ -2418,6 +2460,7 @@ extension QueueVersions: ProtobufMessage {
             percentage: raw.pointee.percentage)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.percentage != 0 { writer.fixed64(6, self.percentage.bitPattern) }
         if !self.ramping.isEmpty { writer.text(5, self.ramping) }
@@ -2450,6 +2493,7 @@ extension GetNodeReportRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2458,7 +2502,7 @@ public struct GetNodeReportResponse: WireMessage {
     public var nodeID: NodeID
     public var clusterID: String
     public var version: String
-    public var facts: NodeFacts?
+    public var facts: Optional<NodeFacts>
     public var appliedIndex: LogIndex
     public var diskProblem: String
 
@@ -2495,6 +2539,7 @@ extension GetNodeReportResponse: ProtobufMessage {
             diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.GetNodeReportResponse.disk_problem"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.diskProblem.isEmpty { writer.text(6, self.diskProblem) }
         if self.appliedIndex.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }

@@ -76,6 +76,7 @@ extension ExportRunsRequest: ProtobufMessage {
             pageToken: FieldReader.bytes(raw.pointee.page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.pageToken.isEmpty { writer.bytes(4, self.pageToken) }
         if self.scope.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.scope.rawValue)) }
@@ -126,6 +127,7 @@ extension ExportRunsResponse: ProtobufMessage {
             swiftCount: raw.pointee.swift_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.swiftCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.swiftCount)) }
         for element in self.omitted.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
@@ -175,6 +177,7 @@ extension ExportPosition: ProtobufMessage {
             eventCount: raw.pointee.event_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.eventCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.eventCount)) }
         if self.nextEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.nextEventID)) }
@@ -222,6 +225,7 @@ extension HoldRunRequest: ProtobufMessage {
             isForced: raw.pointee.is_forced != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isForced { writer.varint(5, self.isForced ? 1 : 0) }
         if !self.runID.isEmpty { writer.text(4, self.runID) }
@@ -253,6 +257,7 @@ extension HoldRunResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }

@@ -66,6 +66,7 @@ extension HealthCheckRequest: ProtobufMessage {
             service: try FieldReader.text(raw.pointee.service, "grpc.health.v1.HealthCheckRequest.service"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.service.isEmpty { writer.text(1, self.service) }
     }
@@ -97,6 +98,7 @@ extension HealthCheckResponse: ProtobufMessage {
             status: HealthCheckResponse.ServingStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.status.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.status.rawValue)) }
     }

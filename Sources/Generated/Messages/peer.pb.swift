@@ -19,6 +19,7 @@ extension Entry: ProtobufMapped {
             data: FieldReader.bytes(raw.pointee.data))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.data.isEmpty { writer.bytes(4, self.data) }
         if self.kind.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
@@ -40,6 +41,7 @@ extension ConfState: ProtobufMapped {
             autoLeave: raw.pointee.auto_leave != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.autoLeave { writer.varint(5, self.autoLeave ? 1 : 0) }
         if !self.learnersNext.isEmpty { let mark = writer.count; for element in self.learnersNext.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
@@ -60,6 +62,7 @@ extension SnapshotMetadata: ProtobufMapped {
             confState: try FieldReader.messageOrBlank(raw.pointee.conf_state))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.confState.write(to: &writer); writer.header(3, since: mark) }
         if self.term.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.term.rawValue)) }
@@ -77,6 +80,7 @@ extension Snapshot: ProtobufMapped {
             data: FieldReader.bytes(raw.pointee.data))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.data.isEmpty { writer.bytes(2, self.data) }
         do { let mark = writer.count; self.metadata.write(to: &writer); writer.header(1, since: mark) }
@@ -122,6 +126,7 @@ extension PeerMessage: ProtobufMessage {
             snapshotPartCount: raw.pointee.snapshot_part_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.snapshotPartCount != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.snapshotPartCount)) }
         if self.snapshotPart != 0 { writer.varint(15, UInt64(truncatingIfNeeded: self.snapshotPart)) }

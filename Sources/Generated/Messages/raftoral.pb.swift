@@ -127,6 +127,7 @@ extension RunNexusTaskRequest: ProtobufMessage {
             timeoutMilliseconds: raw.pointee.timeout_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.timeoutMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.timeoutMilliseconds)) }
         if !self.request.isEmpty { writer.bytes(3, self.request) }
@@ -162,6 +163,7 @@ extension RunNexusTaskResponse: ProtobufMessage {
             outcome: FieldReader.bytes(raw.pointee.outcome))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.outcome.isEmpty { writer.bytes(1, self.outcome) }
     }
@@ -205,6 +207,7 @@ extension ForwardedCall: ProtobufMessage {
             copy: raw.pointee.copy)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.copy != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.copy)) }
         if !self.callID.isEmpty { writer.text(3, self.callID) }
@@ -250,6 +253,7 @@ extension ForwardedAnswer: ProtobufMessage {
             details: FieldReader.bytes(raw.pointee.details))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.details.isEmpty { writer.bytes(4, self.details) }
         if !self.message.isEmpty { writer.text(3, self.message) }
@@ -297,6 +301,7 @@ extension NodeInstance: ProtobufMessage {
             positions: try FieldReader.list(raw.pointee.n_positions, raw.pointee.positions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.NodeInstance.positions") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.positions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         if self.token != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.token)) }
@@ -334,6 +339,7 @@ extension GroupPosition: ProtobufMessage {
             index: try FieldReader.identifier(raw.pointee.index, "raftoral.GroupPosition.index"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.index.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.index.rawValue)) }
         if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
@@ -370,6 +376,7 @@ extension HandshakeRequest: ProtobufMessage {
             instance: try FieldReader.messageOrBlank(raw.pointee.instance))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         do { let mark = writer.count; self.instance.write(to: &writer); writer.header(2, since: mark) }
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
@@ -406,6 +413,7 @@ extension HandshakeResponse: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.HandshakeResponse.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(2, self.reason) }
         if self.verdict.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.verdict.rawValue)) }
@@ -442,6 +450,7 @@ extension InstanceReport: ProtobufMessage {
             instances: try FieldReader.list(raw.pointee.n_instances, raw.pointee.instances) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.InstanceReport.instances") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.instances.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
@@ -485,6 +494,7 @@ extension ReadImageRequest: ProtobufMessage {
             fromNodeID: try FieldReader.identifier(raw.pointee.from_node_id, "raftoral.ReadImageRequest.from_node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.fromNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.fromNodeID.rawValue)) }
         if self.offset != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.offset)) }
@@ -531,6 +541,7 @@ extension OfferImageRequest: ProtobufMessage {
             lowestIndex: try FieldReader.identifier(raw.pointee.lowest_index, "raftoral.OfferImageRequest.lowest_index"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.lowestIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.lowestIndex.rawValue)) }
         if self.fromNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.fromNodeID.rawValue)) }
@@ -567,6 +578,7 @@ extension OfferImageResponse: ProtobufMessage {
             raftMessage: FieldReader.bytes(raw.pointee.raft_message))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.raftMessage.isEmpty { writer.bytes(1, self.raftMessage) }
     }
@@ -604,6 +616,7 @@ extension ReadImageResponse: ProtobufMessage {
             checksum: raw.pointee.checksum)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.checksum != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.checksum)) }
         if !self.data.isEmpty { writer.bytes(1, self.data) }
@@ -615,11 +628,11 @@ public struct RaftEnvelope: WireMessage {
     /// An encoded PeerMessage (peer.proto).
     public var raftMessage: [UInt8]
     /// A command proposed from another node.
-    public var command: Command?
+    public var command: Optional<Command>
     /// The group that the command is proposed to; 0 with a command means 1.
     public var groupID: GroupID
     /// Not looked at: the receiver gives the command an origin of its own.
-    public var origin: ProposalID?
+    public var origin: Optional<ProposalID>
     /// When set: refused unless it is the receiver's cluster.
     public var clusterID: String
     public var fromNodeID: NodeID
@@ -632,7 +645,7 @@ public struct RaftEnvelope: WireMessage {
     /// In words, with node and directory, when disk is not 0.
     public var diskProblem: String
     /// With heartbeats of group 1 and their answers, if the sender has an archive.
-    public var archive: ArchiveProgress?
+    public var archive: Optional<ArchiveProgress>
 
     public init(raftMessage: [UInt8] = [], command: Command? = nil, groupID: GroupID = 0, origin: ProposalID? = nil, clusterID: String = "", fromNodeID: NodeID = 0, toNodeID: NodeID = 0, disk: UInt32 = 0, clockMilliseconds: Int64 = 0, diskProblem: String = "", archive: ArchiveProgress? = nil) {
         self.raftMessage = raftMessage
@@ -677,6 +690,7 @@ extension RaftEnvelope: ProtobufMessage {
             archive: try FieldReader.message(raw.pointee.archive))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.archive { do { let mark = writer.count; value.write(to: &writer); writer.header(13, since: mark) } }
         if !self.diskProblem.isEmpty { writer.text(12, self.diskProblem) }
@@ -740,6 +754,7 @@ extension ArchiveProgress: ProtobufMessage {
             offersToLead: raw.pointee.offers_to_lead != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.offersToLead { writer.varint(6, self.offersToLead ? 1 : 0) }
         if self.isCutOff { writer.varint(5, self.isCutOff ? 1 : 0) }
@@ -780,6 +795,7 @@ extension MessageResponse: ProtobufMessage {
             error: try FieldReader.text(raw.pointee.error, "raftoral.MessageResponse.error"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.error.isEmpty { writer.text(2, self.error) }
         if self.success { writer.varint(1, self.success ? 1 : 0) }
@@ -797,6 +813,7 @@ extension ProposalID: ProtobufMapped {
             sequence: raw.pointee.sequence)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.sequence != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.sequence)) }
         if self.incarnation.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.incarnation.rawValue)) }
@@ -834,6 +851,7 @@ extension MeetRequest: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.MeetRequest.node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
@@ -877,6 +895,7 @@ extension Founder: ProtobufMessage {
             startedMilliseconds: raw.pointee.started_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.startedMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.startedMilliseconds)) }
         if self.protocolLevel != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.protocolLevel)) }
@@ -912,6 +931,7 @@ extension Roster: ProtobufMessage {
             founders: try FieldReader.list(raw.pointee.n_founders, raw.pointee.founders) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.Roster.founders") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.founders.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -924,7 +944,7 @@ public struct MeetResponse: WireMessage {
     /// What an empty node has promised, or what a member's cluster was founded with.
     public var roster: Roster
     /// None: the node is empty.
-    public var member: DiscoveryResponse?
+    public var member: Optional<DiscoveryResponse>
     /// An empty node's --bootstrap-expect.
     public var founderCount: UInt32
     public var isNonVoter: Bool
@@ -968,6 +988,7 @@ extension MeetResponse: ProtobufMessage {
             hasElected: raw.pointee.has_elected != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.hasElected { writer.varint(7, self.hasElected ? 1 : 0) }
         if self.isCallerReleased { writer.varint(6, self.isCallerReleased ? 1 : 0) }
@@ -1019,6 +1040,7 @@ extension FoundingRecord: ProtobufMessage {
             claim: try FieldReader.text(raw.pointee.claim, "raftoral.FoundingRecord.claim"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.claim.isEmpty { writer.text(4, self.claim) }
         if self.founderCountMax != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.founderCountMax)) }
@@ -1050,6 +1072,7 @@ extension DiscoveryRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -1103,6 +1126,7 @@ extension DiscoveryResponse: ProtobufMessage {
             leaderAddress: try FieldReader.text(raw.pointee.leader_address, "raftoral.DiscoveryResponse.leader_address"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.leaderAddress.isEmpty { writer.text(7, self.leaderAddress) }
         if self.leaderNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
@@ -1168,6 +1192,7 @@ extension Command: ProtobufMessage {
         }
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
         case .delegation(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(14, since: mark) }
@@ -1221,6 +1246,7 @@ extension Command.Execution: ProtobufMapped {
             principal: FieldReader.bytes(raw.pointee.principal))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.principal.isEmpty { writer.bytes(15, self.principal) }
         if !self.namespace.isEmpty { writer.text(3, self.namespace) }
@@ -1240,11 +1266,11 @@ extension Command {
         /// Empty: none.
         public var requestID: String
         /// W3C trace context of the call; empty: none. From protocol level 2 on.
-        public var trace: TraceContext?
+        public var trace: Optional<TraceContext>
         /// Empty: default. From protocol level 7 on.
         public var namespace: String
         /// Likewise.
-        public var options: RunOptions?
+        public var options: Optional<RunOptions>
         /// Random; makes the run's UUID differ from those of other clusters. From protocol level 8 on.
         public var seed: UInt64
         /// As in ExecutionInput.
@@ -1287,6 +1313,7 @@ extension Command.Start: ProtobufMapped {
             principal: FieldReader.bytes(raw.pointee.principal))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.principal.isEmpty { writer.bytes(170, self.principal) }
         if self.seed != 0 { writer.varint(130, UInt64(truncatingIfNeeded: self.seed)) }
@@ -1310,11 +1337,11 @@ extension Command {
         public var epoch: Epoch
         /// COMPLETED, FAILED, CANCELLED, TERMINATED or TIMED_OUT.
         public var status: WorkflowStatus
-        public var result: Payload?
+        public var result: Optional<Payload>
         /// Empty unless the run failed.
         public var failure: String
         /// With COMPLETED: the workflow continues as new. From protocol level 7 on.
-        public var next: NextRun?
+        public var next: Optional<NextRun>
 
         public init(run: RunID, epoch: Epoch = 0, status: WorkflowStatus, result: Payload? = nil, failure: String = "", next: NextRun? = nil) {
             self.run = run
@@ -1341,6 +1368,7 @@ extension Command.End: ProtobufMapped {
             next: try FieldReader.message(raw.pointee.next))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.next { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if !self.failure.isEmpty { writer.text(6, self.failure) }
@@ -1355,7 +1383,7 @@ extension Command.End: ProtobufMapped {
 public struct NextRun: WireMessage {
     public var type: String
     public var version: UInt32
-    public var input: Payload?
+    public var input: Optional<Payload>
     /// Waits for signals and updates whose values the code has not received.
     public var unreadPositions: [UInt32]
 
@@ -1388,6 +1416,7 @@ extension NextRun: ProtobufMessage {
             unreadPositions: FieldReader.numbers(raw.pointee.n_unread_positions, raw.pointee.unread_positions))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.unreadPositions.isEmpty { let mark = writer.count; for element in self.unreadPositions.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(4, since: mark) }
         if let value = self.input { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -1404,7 +1433,7 @@ extension Command {
         public var position: UInt32
         public var kind: CheckpointKind
         public var key: String
-        public var value: Payload?
+        public var value: Optional<Payload>
         /// Set when the step failed for good; the value is then absent.
         public var failure: String
         /// From 1: the attempt that gave the result.
@@ -1439,6 +1468,7 @@ extension Command.Checkpoint: ProtobufMapped {
             attempt: raw.pointee.attempt)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.text(9, self.failure) }
         if self.attempt != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.attempt)) }
@@ -1486,6 +1516,7 @@ extension Command.OwnerChange: ProtobufMapped {
             epoch: try FieldReader.identifier(raw.pointee.epoch, "raftoral.OwnerChange.epoch"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.newOwnerIncarnation.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.newOwnerIncarnation.rawValue)) }
         if self.epoch.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
@@ -1528,6 +1559,7 @@ extension Command.TimerStart: ProtobufMapped {
             durationMilliseconds: raw.pointee.duration_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.durationMilliseconds != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
         if !self.key.isEmpty { writer.text(5, self.key) }
@@ -1559,6 +1591,7 @@ extension Command.TimerFire: ProtobufMapped {
             position: raw.pointee.position)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.position != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.position)) }
         writer.run(1, self.run)
@@ -1603,6 +1636,7 @@ extension Command.SignalWait: ProtobufMapped {
             isUpdate: raw.pointee.is_update != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isUpdate { writer.varint(6, self.isUpdate ? 1 : 0) }
         if self.durationMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.durationMilliseconds)) }
@@ -1627,7 +1661,7 @@ extension Command {
         /// Of the function that the child is a run of; 0: workers execute it.
         public var version: UInt32
         public var taskQueue: String
-        public var input: Payload?
+        public var input: Optional<Payload>
         /// Of an activity.
         /// for which an attempt may take.
         public var attemptMilliseconds: UInt64
@@ -1695,6 +1729,7 @@ extension Command.Delegation: ProtobufMapped {
             isSignal: raw.pointee.is_signal != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isSignal { writer.varint(18, self.isSignal ? 1 : 0) }
         if self.parentEnd.rawValue != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.parentEnd.rawValue)) }
@@ -1743,6 +1778,7 @@ extension Command.Stall: ProtobufMapped {
             reason: try FieldReader.text(raw.pointee.reason, "raftoral.RunStall.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(3, self.reason) }
         if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
@@ -1770,6 +1806,7 @@ extension Command.Settings: ProtobufMapped {
             encoded: FieldReader.bytes(raw.pointee.settings))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.encoded.isEmpty { writer.bytes(1, self.encoded) }
     }
@@ -1785,6 +1822,7 @@ extension Payload: ProtobufMapped {
             data: FieldReader.bytes(raw.pointee.data))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.data.isEmpty { writer.bytes(2, self.data) }
         if !self.encoding.isEmpty { writer.text(1, self.encoding) }
@@ -1798,13 +1836,13 @@ public struct StartWorkflowRequest: WireMessage {
     public var type: String
     /// 0: the highest version registered on the node that takes the call.
     public var version: UInt32
-    public var input: Payload?
+    public var input: Optional<Payload>
     /// The same request id gets the same answer. Empty: none.
     public var requestID: String
     /// Empty: default.
     public var namespace: String
     /// From protocol level 7 on.
-    public var options: RunOptions?
+    public var options: Optional<RunOptions>
 
     public init(workflowID: String = "", type: String = "", version: UInt32 = 0, input: Payload? = nil, requestID: String = "", namespace: String = "", options: RunOptions? = nil) {
         self.workflowID = workflowID
@@ -1841,6 +1879,7 @@ extension StartWorkflowRequest: ProtobufMessage {
             options: try FieldReader.message(raw.pointee.options))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
         if !self.namespace.isEmpty { writer.text(6, self.namespace) }
@@ -1912,6 +1951,7 @@ extension RunOptions: ProtobufMessage {
             fairnessWeight: raw.pointee.fairness_weight)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.fairnessWeight != 0 { writer.fixed32(10, self.fairnessWeight.bitPattern) }
         if !self.fairnessKey.isEmpty { writer.text(9, self.fairnessKey) }
@@ -1960,6 +2000,7 @@ extension StartWorkflowResponse: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.StartWorkflowResponse.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         writer.run(2, self.runID)
@@ -1971,7 +2012,7 @@ extension StartWorkflowResponse: ProtobufMessage {
 public struct GetWorkflowResultRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the workflow id.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     /// Empty: default.
     public var namespace: String
     /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
@@ -2006,6 +2047,7 @@ extension GetWorkflowResultRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.GetWorkflowResultRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(3, self.namespace) }
@@ -2017,7 +2059,7 @@ extension GetWorkflowResultRequest: ProtobufMessage {
 /// How a run ended.
 public struct GetWorkflowResultResponse: WireMessage {
     public var status: WorkflowStatus
-    public var result: Payload?
+    public var result: Optional<Payload>
     /// Empty unless the run failed.
     public var failure: String
 
@@ -2048,6 +2090,7 @@ extension GetWorkflowResultResponse: ProtobufMessage {
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.GetWorkflowResultResponse.failure"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.text(3, self.failure) }
         if let value = self.result { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -2059,7 +2102,7 @@ extension GetWorkflowResultResponse: ProtobufMessage {
 public struct DescribeWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the workflow id.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     /// Answer from this node's own state, without asking the leader.
     public var stale: Bool
     /// Empty: default.
@@ -2098,6 +2141,7 @@ extension DescribeWorkflowRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.DescribeWorkflowRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
@@ -2179,6 +2223,7 @@ extension WorkflowSummary: ProtobufMessage {
             taskQueue: try FieldReader.text(raw.pointee.task_queue, "raftoral.WorkflowSummary.task_queue"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.taskQueue.isEmpty { writer.text(131, self.taskQueue) }
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
@@ -2203,7 +2248,7 @@ public struct CheckpointSummary: WireMessage {
     public var key: String
     /// "step", "side_effect", "variable", "timer".
     public var kind: String
-    public var value: Payload?
+    public var value: Optional<Payload>
     public var failure: String
     public var epoch: Epoch
     public var attempt: UInt32
@@ -2258,6 +2303,7 @@ extension CheckpointSummary: ProtobufMessage {
             idempotencyKey: try FieldReader.text(raw.pointee.idempotency_key, "raftoral.CheckpointSummary.idempotency_key"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.idempotencyKey.isEmpty { writer.text(130, self.idempotencyKey) }
         if self.isPending { writer.varint(10, self.isPending ? 1 : 0) }
@@ -2276,12 +2322,12 @@ extension CheckpointSummary: ProtobufMessage {
 /// A run with its history, in the order of positions.
 public struct DescribeWorkflowResponse: WireMessage {
     public var summary: WorkflowSummary
-    public var input: Payload?
-    public var result: Payload?
+    public var input: Optional<Payload>
+    public var result: Optional<Payload>
     public var failure: String
     public var checkpoints: [CheckpointSummary]
     /// What StartWorkflow came with; empty: nothing.
-    public var trace: TraceContext?
+    public var trace: Optional<TraceContext>
     /// Of the entry that asked the run to end; 0: none did.
     public var cancelLogIndex: LogIndex
     public var cancelReason: String
@@ -2341,6 +2387,7 @@ extension DescribeWorkflowResponse: ProtobufMessage {
             isExported: raw.pointee.is_exported != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isExported { writer.varint(200, self.isExported ? 1 : 0) }
         if !self.nextIdempotencyKey.isEmpty { writer.text(131, self.nextIdempotencyKey) }
@@ -2364,7 +2411,7 @@ public struct ListWorkflowsRequest: WireMessage {
     /// Empty: every type.
     public var type: String
     /// Unspecified: every status.
-    public var status: WorkflowStatus?
+    public var status: Optional<WorkflowStatus>
     /// 0: 100; at most 1000.
     public var pageSize: UInt32
     public var pageToken: String
@@ -2410,6 +2457,7 @@ extension ListWorkflowsRequest: ProtobufMessage {
             onlyCount: raw.pointee.only_count != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.onlyCount { writer.varint(7, self.onlyCount ? 1 : 0) }
         if !self.query.isEmpty { writer.text(6, self.query) }
@@ -2427,7 +2475,7 @@ public struct ListWorkflowsResponse: WireMessage {
     /// Empty on the last page.
     public var nextPageToken: String
     /// For only_count.
-    public var count: WorkflowCount?
+    public var count: Optional<WorkflowCount>
 
     public init(workflows: [WorkflowSummary] = [], nextPageToken: String = "", count: WorkflowCount? = nil) {
         self.workflows = workflows
@@ -2456,6 +2504,7 @@ extension ListWorkflowsResponse: ProtobufMessage {
             count: try FieldReader.message(raw.pointee.count))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.count { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if !self.nextPageToken.isEmpty { writer.text(2, self.nextPageToken) }
@@ -2490,6 +2539,7 @@ extension WorkflowCount: ProtobufMessage {
             total: raw.pointee.total)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.total != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.total)) }
     }
@@ -2499,7 +2549,7 @@ extension WorkflowCount: ProtobufMessage {
 public struct TerminateWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id. Name the run when the call may be repeated.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     /// What GetWorkflowResult and DescribeWorkflow say as the failure.
     public var reason: String
     /// Empty: default.
@@ -2538,6 +2588,7 @@ extension TerminateWorkflowRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.TerminateWorkflowRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
@@ -2582,6 +2633,7 @@ extension TerminateWorkflowResponse: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.TerminateWorkflowResponse.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if self.status.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.status.rawValue)) }
@@ -2592,7 +2644,7 @@ extension TerminateWorkflowResponse: ProtobufMessage {
 public struct DeleteWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id. Name the run when the call may be repeated.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     /// Empty: default.
     public var namespace: String
     /// Names the run instead of run_id. Nodes up to 0.3.0 ignore it.
@@ -2627,6 +2679,7 @@ extension DeleteWorkflowRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.DeleteWorkflowRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(3, self.namespace) }
@@ -2657,6 +2710,7 @@ extension DeleteWorkflowResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2702,6 +2756,7 @@ extension RunningLimit: ProtobufMessage {
             perKey: raw.pointee.per_key != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.perKey { writer.varint(5, self.perKey ? 1 : 0) }
         if !self.attribute.isEmpty { writer.text(4, self.attribute) }
@@ -2744,6 +2799,7 @@ extension SetLimitRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.SetLimitRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(3, self.namespace) }
         if self.removes { writer.varint(2, self.removes ? 1 : 0) }
@@ -2773,6 +2829,7 @@ extension SetLimitResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2808,6 +2865,7 @@ extension SetNamespaceLimitsRequest: ProtobufMessage {
             limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.SetNamespaceLimitsRequest.limits"), entry.pointee.value) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.limits.isEmpty { for (key, element) in FieldWriter.descending(self.limits) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -2836,6 +2894,7 @@ extension SetNamespaceLimitsResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2871,6 +2930,7 @@ extension GetNamespaceUsageRequest: ProtobufMessage {
             retentionSeconds: raw.pointee.retention_seconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.retentionSeconds != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.retentionSeconds)) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -2916,6 +2976,7 @@ extension GetNamespaceUsageResponse: ProtobufMessage {
             expiringCount: raw.pointee.expiring_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.expiringCount != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.expiringCount)) }
         if !self.limits.isEmpty { for (key, element) in FieldWriter.descending(self.limits) { let entry = writer.count; if element != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
@@ -2951,6 +3012,7 @@ extension ListLimitsRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.ListLimitsRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
@@ -2982,6 +3044,7 @@ extension ListLimitsResponse: ProtobufMessage {
             limits: try FieldReader.list(raw.pointee.n_limits, raw.pointee.limits) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ListLimitsResponse.limits") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.limits.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -3020,6 +3083,7 @@ extension LimitUsage: ProtobufMessage {
             waitingCount: raw.pointee.waiting_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.waitingCount != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.waitingCount)) }
         if self.runningCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.runningCount)) }
@@ -3031,9 +3095,9 @@ extension LimitUsage: ProtobufMessage {
 public struct SignalWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     public var name: String
-    public var value: Payload?
+    public var value: Optional<Payload>
     /// A repetition with the same id has no effect.
     public var requestID: String
     /// Empty: default.
@@ -3076,6 +3140,7 @@ extension SignalWorkflowRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.SignalWorkflowRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(6, self.namespace) }
@@ -3109,6 +3174,7 @@ extension SignalWorkflowResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -3117,7 +3183,7 @@ extension SignalWorkflowResponse: ProtobufMessage {
 public struct CancelWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     public var reason: String
     /// Empty: default.
     public var namespace: String
@@ -3155,6 +3221,7 @@ extension CancelWorkflowRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.CancelWorkflowRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
@@ -3186,6 +3253,7 @@ extension CancelWorkflowResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -3194,7 +3262,7 @@ extension CancelWorkflowResponse: ProtobufMessage {
 public struct GetWorkflowProgressRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     /// The log_index of the last answer: waits for a newer report, or the end.
     public var afterLogIndex: LogIndex
     /// Empty: default.
@@ -3233,6 +3301,7 @@ extension GetWorkflowProgressRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.GetWorkflowProgressRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
@@ -3246,7 +3315,7 @@ extension GetWorkflowProgressRequest: ProtobufMessage {
 public struct GetWorkflowProgressResponse: WireMessage {
     public var runID: RunID
     /// Absent: the run has reported nothing.
-    public var progress: Payload?
+    public var progress: Optional<Payload>
     /// Of the report; 0 without one.
     public var logIndex: LogIndex
     public var status: WorkflowStatus
@@ -3284,6 +3353,7 @@ extension GetWorkflowProgressResponse: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.GetWorkflowProgressResponse.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if self.status.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.status.rawValue)) }
@@ -3297,7 +3367,7 @@ extension GetWorkflowProgressResponse: ProtobufMessage {
 public struct QueryWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     public var name: String
     /// Empty: default.
     public var namespace: String
@@ -3335,6 +3405,7 @@ extension QueryWorkflowRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.QueryWorkflowRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
@@ -3347,7 +3418,7 @@ extension QueryWorkflowRequest: ProtobufMessage {
 /// The newest value of that name.
 public struct QueryWorkflowResponse: WireMessage {
     /// Absent: the run has published none.
-    public var value: Payload?
+    public var value: Optional<Payload>
 
     public init(value: Payload? = nil) {
         self.value = value
@@ -3372,6 +3443,7 @@ extension QueryWorkflowResponse: ProtobufMessage {
             value: try FieldReader.message(raw.pointee.value))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.value { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -3381,9 +3453,9 @@ extension QueryWorkflowResponse: ProtobufMessage {
 public struct UpdateWorkflowRequest: WireMessage {
     public var workflowID: String
     /// Empty: the newest run of the id.
-    public var runID: RunID?
+    public var runID: Optional<RunID>
     public var name: String
-    public var input: Payload?
+    public var input: Optional<Payload>
     /// Names the update within the run.
     public var requestID: String
     /// Empty: default.
@@ -3426,6 +3498,7 @@ extension UpdateWorkflowRequest: ProtobufMessage {
             runUUID: try FieldReader.text(raw.pointee.run_uuid, "raftoral.UpdateWorkflowRequest.run_uuid"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runUUID.isEmpty { writer.text(130, self.runUUID) }
         if !self.namespace.isEmpty { writer.text(6, self.namespace) }
@@ -3440,7 +3513,7 @@ extension UpdateWorkflowRequest: ProtobufMessage {
 /// What the run answered.
 public struct UpdateWorkflowResponse: WireMessage {
     /// Beside a failure: the error itself, where its type is known.
-    public var result: Payload?
+    public var result: Optional<Payload>
     /// Empty unless the run refused.
     public var failure: String
 
@@ -3469,6 +3542,7 @@ extension UpdateWorkflowResponse: ProtobufMessage {
             failure: try FieldReader.text(raw.pointee.failure, "raftoral.UpdateWorkflowResponse.failure"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.text(2, self.failure) }
         if let value = self.result { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -3508,6 +3582,7 @@ extension PutRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.PutRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
         if !self.value.isEmpty { writer.bytes(2, self.value) }
@@ -3542,6 +3617,7 @@ extension PutResponse: ProtobufMessage {
             revision: raw.pointee.revision)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.revision != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.revision)) }
     }
@@ -3578,6 +3654,7 @@ extension GetRequest: ProtobufMessage {
             stale: raw.pointee.stale != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.stale { writer.varint(2, self.stale ? 1 : 0) }
         if !self.key.isEmpty { writer.text(1, self.key) }
@@ -3617,6 +3694,7 @@ extension GetResponse: ProtobufMessage {
             revision: raw.pointee.revision)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.revision != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.revision)) }
         if !self.value.isEmpty { writer.bytes(2, self.value) }
@@ -3661,6 +3739,7 @@ extension CompareAndSwapRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.CompareAndSwapRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(4, self.requestID) }
         if !self.value.isEmpty { writer.bytes(3, self.value) }
@@ -3700,6 +3779,7 @@ extension CompareAndSwapResponse: ProtobufMessage {
             revision: raw.pointee.revision)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.revision != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.revision)) }
         if self.swapped { writer.varint(1, self.swapped ? 1 : 0) }
@@ -3736,6 +3816,7 @@ extension DeleteRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.DeleteRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(2, self.requestID) }
         if !self.key.isEmpty { writer.text(1, self.key) }
@@ -3769,6 +3850,7 @@ extension DeleteResponse: ProtobufMessage {
             existed: raw.pointee.existed != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.existed { writer.varint(1, self.existed ? 1 : 0) }
     }
@@ -3802,6 +3884,7 @@ extension StopClusterRequest: ProtobufMessage {
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterRequest.cluster_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
     }
@@ -3838,6 +3921,7 @@ extension StopClusterResponse: ProtobufMessage {
             clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.StopClusterResponse.cluster_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
         if self.index.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.index.rawValue)) }
@@ -3872,6 +3956,7 @@ extension BeginVerifyRequest: ProtobufMessage {
             afterIndex: try FieldReader.identifier(raw.pointee.after_index, "raftoral.BeginVerifyRequest.after_index"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.afterIndex.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.afterIndex.rawValue)) }
     }
@@ -3904,6 +3989,7 @@ extension BeginVerifyResponse: ProtobufMessage {
             verifyID: raw.pointee.verify_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.verifyID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.verifyID)) }
     }
@@ -3936,6 +4022,7 @@ extension GetChecksumsRequest: ProtobufMessage {
             verifyID: raw.pointee.verify_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.verifyID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.verifyID)) }
     }
@@ -3983,6 +4070,7 @@ extension GetChecksumsResponse: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.GetChecksumsResponse.node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nodeID.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
         if self.lastIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.lastIndex.rawValue)) }
@@ -4035,6 +4123,7 @@ extension RunChecksum: ProtobufMessage {
             history: raw.pointee.history)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.history != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.history)) }
         if self.state != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.state)) }
@@ -4075,6 +4164,7 @@ extension TableChecksum: ProtobufMessage {
             checksum: raw.pointee.checksum)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.checksum != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.checksum)) }
         if !self.name.isEmpty { writer.text(1, self.name) }
@@ -4104,6 +4194,7 @@ extension UpgradeRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4135,6 +4226,7 @@ extension UpgradeResponse: ProtobufMessage {
             left: raw.pointee.left)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.left != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.left)) }
     }
@@ -4188,6 +4280,7 @@ extension JoinRequest: ProtobufMessage {
             isNonVoter: raw.pointee.is_non_voter != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isNonVoter { writer.varint(6, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.protocolLevel)) }
@@ -4244,6 +4337,7 @@ extension ClusterMember: ProtobufMessage {
             successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.ClusterMember.successor_node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.successorNodeID.rawValue != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
         if self.isNonVoter { writer.varint(13, self.isNonVoter ? 1 : 0) }
@@ -4290,6 +4384,7 @@ extension JoinResponse: ProtobufMessage {
             groupIDs: try FieldReader.list(raw.pointee.n_group_ids, raw.pointee.group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.JoinResponse.group_ids") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.groupIDs.isEmpty { let mark = writer.count; for element in self.groupIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
         for element in self.members.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
@@ -4321,6 +4416,7 @@ extension ClusterStatusRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4366,6 +4462,7 @@ extension GroupReplica: ProtobufMessage {
             lastContactMilliseconds: raw.pointee.last_contact_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.lastContactMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.lastContactMilliseconds)) }
         if self.isRecentlyActive { writer.varint(4, self.isRecentlyActive ? 1 : 0) }
@@ -4431,6 +4528,7 @@ extension GroupStatus: ProtobufMessage {
             replicas: try FieldReader.list(raw.pointee.n_replicas, raw.pointee.replicas) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.GroupStatus.replicas") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.replicas.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(10, since: mark) } }
         if !self.appliedDigest.isEmpty { writer.text(9, self.appliedDigest) }
@@ -4495,6 +4593,7 @@ extension ClusterStatusResponse: ProtobufMessage {
             isDevelopment: raw.pointee.is_development != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isDevelopment { writer.varint(8, self.isDevelopment ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.protocolLevel)) }
@@ -4546,6 +4645,7 @@ extension RemoveRequest: ProtobufMessage {
             isOnlyIfSilent: raw.pointee.only_silent != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isOnlyIfSilent { writer.varint(4, self.isOnlyIfSilent ? 1 : 0) }
         if self.isForwarded { writer.varint(3, self.isForwarded ? 1 : 0) }
@@ -4577,6 +4677,7 @@ extension RemoveResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4612,6 +4713,7 @@ extension TransferLeaderRequest: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.TransferLeaderRequest.node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nodeID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
         if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
@@ -4641,6 +4743,7 @@ extension TransferLeaderResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4668,6 +4771,7 @@ extension BeginBackupRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4715,6 +4819,7 @@ extension BeginBackupResponse: ProtobufMessage {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.BeginBackupResponse.node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nodeID.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
         if self.appliedIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
@@ -4746,6 +4851,7 @@ extension GetBackupProgressRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4780,6 +4886,7 @@ extension GetBackupProgressResponse: ProtobufMessage {
             byteCount: raw.pointee.byte_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.byteCount != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.byteCount)) }
         if self.copiedByteCount != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.copiedByteCount)) }
@@ -4816,6 +4923,7 @@ extension ReadBackupRequest: ProtobufMessage {
             offset: raw.pointee.offset)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.offset != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.offset)) }
         if self.backupID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.backupID)) }
@@ -4854,6 +4962,7 @@ extension ReadBackupResponse: ProtobufMessage {
             checksum: raw.pointee.checksum)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.checksum != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.checksum)) }
         if !self.data.isEmpty { writer.bytes(1, self.data) }
@@ -4887,6 +4996,7 @@ extension EndBackupRequest: ProtobufMessage {
             backupID: raw.pointee.backup_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.backupID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.backupID)) }
     }
@@ -4915,6 +5025,7 @@ extension EndBackupResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }

@@ -9,7 +9,7 @@ import RaftoralRaft
 
 public struct ServerReflectionRequest: WireMessage {
     public var host: String
-    public var messageRequest: MessageRequest?
+    public var messageRequest: Optional<MessageRequest>
 
     public init(host: String = "", messageRequest: MessageRequest? = nil) {
         self.host = host
@@ -47,6 +47,7 @@ extension ServerReflectionRequest: ProtobufMessage {
             messageRequest: try MessageRequest.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.messageRequest {
         case .listServices(let value)?: writer.text(7, value)
@@ -102,6 +103,7 @@ extension ExtensionRequest: ProtobufMessage {
             extensionNumber: raw.pointee.extension_number)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.extensionNumber != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.extensionNumber)) }
         if !self.containingType.isEmpty { writer.text(1, self.containingType) }
@@ -110,8 +112,8 @@ extension ExtensionRequest: ProtobufMessage {
 
 public struct ServerReflectionResponse: WireMessage {
     public var validHost: String
-    public var originalRequest: ServerReflectionRequest?
-    public var messageResponse: MessageResponse?
+    public var originalRequest: Optional<ServerReflectionRequest>
+    public var messageResponse: Optional<MessageResponse>
 
     public init(validHost: String = "", originalRequest: ServerReflectionRequest? = nil, messageResponse: MessageResponse? = nil) {
         self.validHost = validHost
@@ -149,6 +151,7 @@ extension ServerReflectionResponse: ProtobufMessage {
             messageResponse: try MessageResponse.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.messageResponse {
         case .errorResponse(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
@@ -201,6 +204,7 @@ extension FileDescriptorResponse: ProtobufMessage {
             fileDescriptorProto: try FieldReader.list(raw.pointee.n_file_descriptor_proto, raw.pointee.file_descriptor_proto) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.fileDescriptorProto.reversed() { writer.bytes(1, element) }
     }
@@ -235,6 +239,7 @@ extension ExtensionNumberResponse: ProtobufMessage {
             extensionNumber: FieldReader.numbers(raw.pointee.n_extension_number, raw.pointee.extension_number))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.extensionNumber.isEmpty { let mark = writer.count; for element in self.extensionNumber.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(2, since: mark) }
         if !self.baseTypeName.isEmpty { writer.text(1, self.baseTypeName) }
@@ -267,6 +272,7 @@ extension ListServiceResponse: ProtobufMessage {
             service: try FieldReader.list(raw.pointee.n_service, raw.pointee.service) { (element) throws(DecodingFailure) in try FieldReader.present(element, "grpc.reflection.v1.ListServiceResponse.service") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.service.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -298,6 +304,7 @@ extension ServiceResponse: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "grpc.reflection.v1.ServiceResponse.name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.name.isEmpty { writer.text(1, self.name) }
     }
@@ -333,6 +340,7 @@ extension ErrorResponse: ProtobufMessage {
             errorMessage: try FieldReader.text(raw.pointee.error_message, "grpc.reflection.v1.ErrorResponse.error_message"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.errorMessage.isEmpty { writer.text(2, self.errorMessage) }
         if self.errorCode != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.errorCode)) }

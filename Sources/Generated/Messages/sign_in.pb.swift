@@ -29,6 +29,7 @@ extension GetSignInRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -80,6 +81,7 @@ extension GetSignInResponse: ProtobufMessage {
             cluster: try FieldReader.text(raw.pointee.cluster, "raftoral.GetSignInResponse.cluster"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.cluster.isEmpty { writer.text(6, self.cluster) }
         if self.isProxied { writer.varint(5, self.isProxied ? 1 : 0) }
@@ -131,6 +133,7 @@ extension BeginSignInRequest: ProtobufMessage {
             isForDevice: raw.pointee.is_for_device != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isForDevice { writer.varint(5, self.isForDevice ? 1 : 0) }
         if self.asksAgain { writer.varint(4, self.asksAgain ? 1 : 0) }
@@ -177,6 +180,7 @@ extension BeginSignInResponse: ProtobufMessage {
             intervalSeconds: raw.pointee.interval_seconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.intervalSeconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.intervalSeconds)) }
         if !self.userCode.isEmpty { writer.text(3, self.userCode) }
@@ -226,6 +230,7 @@ extension FinishSignInRequest: ProtobufMessage {
             deviceCode: try FieldReader.text(raw.pointee.device_code, "raftoral.FinishSignInRequest.device_code"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.deviceCode.isEmpty { writer.text(5, self.deviceCode) }
         if !self.refreshToken.isEmpty { writer.text(4, self.refreshToken) }
@@ -277,6 +282,7 @@ extension FinishSignInResponse: ProtobufMessage {
             slowsDown: raw.pointee.slows_down != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.slowsDown { writer.varint(5, self.slowsDown ? 1 : 0) }
         if !self.name.isEmpty { writer.text(4, self.name) }
@@ -312,6 +318,7 @@ extension SignOutRequest: ProtobufMessage {
             refreshToken: try FieldReader.text(raw.pointee.refresh_token, "raftoral.SignOutRequest.refresh_token"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.refreshToken.isEmpty { writer.text(1, self.refreshToken) }
     }
@@ -339,6 +346,7 @@ extension SignOutResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }

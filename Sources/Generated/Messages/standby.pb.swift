@@ -60,6 +60,7 @@ extension DescribeStandbyRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -129,6 +130,7 @@ extension DescribeStandbyResponse: ProtobufMessage {
             keyIDs: try FieldReader.list(raw.pointee.n_key_ids, raw.pointee.key_ids) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.keyIDs.reversed() { writer.bytes(11, element) }
         if self.highestProposerNodeID.rawValue != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.highestProposerNodeID.rawValue)) }

@@ -36,6 +36,7 @@ extension MembershipCommand: ProtobufMessage {
         }
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
         case .setAddress(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
@@ -83,6 +84,7 @@ extension MembershipCommand.Add: ProtobufMapped {
             isNonVoter: raw.pointee.is_non_voter != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isNonVoter { writer.varint(6, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.protocolLevel)) }
@@ -112,6 +114,7 @@ extension MembershipCommand.Remove: ProtobufMapped {
             nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectoryRemove.node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
     }
@@ -151,6 +154,7 @@ extension MembershipCommand.SetAddress: ProtobufMapped {
             successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.state.DirectorySetAddress.successor_node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.successorNodeID.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
         if self.isNonVoter { writer.varint(4, self.isNonVoter ? 1 : 0) }
@@ -204,6 +208,7 @@ extension MembershipRecord: ProtobufMessage {
             successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.state.DirectoryMember.successor_node_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.successorNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
         if self.isNonVoter { writer.varint(5, self.isNonVoter ? 1 : 0) }
@@ -263,6 +268,7 @@ extension MembershipState: ProtobufMessage {
             roster: FieldReader.bytes(raw.pointee.roster))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.roster.isEmpty { writer.bytes(7, self.roster) }
         if self.protocolLevel != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.protocolLevel)) }

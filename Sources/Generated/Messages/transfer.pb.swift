@@ -192,6 +192,7 @@ extension TransferredRun: ProtobufMessage {
             sourceNamespace: try FieldReader.text(raw.pointee.source_namespace, "raftoral.TransferredRun.source_namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.sourceNamespace.isEmpty { writer.text(8, self.sourceNamespace) }
         if self.parentIsFenced { writer.varint(7, self.parentIsFenced ? 1 : 0) }
@@ -274,6 +275,7 @@ extension ImportRecord: ProtobufMessage {
             notes: try FieldReader.list(raw.pointee.n_notes, raw.pointee.notes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ImportRecord.notes") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.notes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(14, since: mark) } }
         if self.releasedCount != 0 { writer.varint(13, UInt64(truncatingIfNeeded: self.releasedCount)) }
@@ -323,6 +325,7 @@ extension ImportNote: ProtobufMessage {
             value: FieldReader.bytes(raw.pointee.value))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.value.isEmpty { writer.bytes(2, self.value) }
         if !self.key.isEmpty { writer.text(1, self.key) }
@@ -367,6 +370,7 @@ extension BeginImportRequest: ProtobufMessage {
             sourceRetentionMilliseconds: raw.pointee.source_retention_milliseconds)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.sourceRetentionMilliseconds != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.sourceRetentionMilliseconds)) }
         if self.closesNamespace { writer.varint(4, self.closesNamespace ? 1 : 0) }
@@ -402,6 +406,7 @@ extension GetImportRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.GetImportRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
@@ -443,6 +448,7 @@ extension UpdateImportRequest: ProtobufMessage {
             notes: try FieldReader.list(raw.pointee.n_notes, raw.pointee.notes) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.UpdateImportRequest.notes") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.notes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
         if self.phase.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.phase.rawValue)) }
@@ -488,6 +494,7 @@ extension ImportRunsRequest: ProtobufMessage {
             uploadID: try FieldReader.text(raw.pointee.upload_id, "raftoral.ImportRunsRequest.upload_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.uploadID.isEmpty { writer.text(4, self.uploadID) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
@@ -533,6 +540,7 @@ extension CheckRunsRequest: ProtobufMessage {
             uploadID: try FieldReader.text(raw.pointee.upload_id, "raftoral.CheckRunsRequest.upload_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.uploadID.isEmpty { writer.text(4, self.uploadID) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
@@ -581,6 +589,7 @@ extension UploadRunRequest: ProtobufMessage {
             content: FieldReader.bytes(raw.pointee.content))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.content.isEmpty { writer.bytes(5, self.content) }
         if self.offset != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.offset)) }
@@ -612,6 +621,7 @@ extension UploadRunResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -643,6 +653,7 @@ extension ImportRunsResponse: ProtobufMessage {
             results: try FieldReader.list(raw.pointee.n_results, raw.pointee.results) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.ImportRunsResponse.results") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.results.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -681,6 +692,7 @@ extension ImportResult: ProtobufMessage {
             eventID: raw.pointee.event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.eventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.eventID)) }
         if !self.problem.isEmpty { writer.text(2, self.problem) }
@@ -732,6 +744,7 @@ extension HeldRun: ProtobufMessage {
             eventCount: raw.pointee.event_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.eventCount != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.eventCount)) }
         if !self.parentRunID.isEmpty { writer.text(6, self.parentRunID) }
@@ -775,6 +788,7 @@ extension MarkRunsRequest: ProtobufMessage {
             runs: try FieldReader.list(raw.pointee.n_runs, raw.pointee.runs) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.MarkRunsRequest.runs") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if self.epoch.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.epoch.rawValue)) }
@@ -816,6 +830,7 @@ extension ResolveHeldRunsRequest: ProtobufMessage {
             deletes: raw.pointee.deletes != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.deletes { writer.varint(3, self.deletes ? 1 : 0) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
@@ -860,6 +875,7 @@ extension ListHeldRunsRequest: ProtobufMessage {
             workflowID: try FieldReader.text(raw.pointee.workflow_id, "raftoral.ListHeldRunsRequest.workflow_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workflowID.isEmpty { writer.text(4, self.workflowID) }
         if !self.pageToken.isEmpty { writer.bytes(3, self.pageToken) }
@@ -897,6 +913,7 @@ extension ListHeldRunsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.runs.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -940,6 +957,7 @@ extension CheckScheduleRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "raftoral.CheckScheduleRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(4, self.query) }
         if !self.description.isEmpty { writer.bytes(3, self.description) }
@@ -978,6 +996,7 @@ extension CheckScheduleResponse: ProtobufMessage {
             problem: try FieldReader.text(raw.pointee.problem, "raftoral.CheckScheduleResponse.problem"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.problem.isEmpty { writer.text(2, self.problem) }
         if self.isSelected { writer.varint(1, self.isSelected ? 1 : 0) }
@@ -1031,6 +1050,7 @@ extension ImportScheduleRequest: ProtobufMessage {
             lastFailure: FieldReader.bytes(raw.pointee.last_failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.lastFailure.isEmpty { writer.bytes(6, self.lastFailure) }
         if !self.lastResult.isEmpty { writer.bytes(5, self.lastResult) }
@@ -1080,6 +1100,7 @@ extension ImportVersionQueueRequest: ProtobufMessage {
             taskQueueType: raw.pointee.task_queue_type)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.taskQueueType != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.taskQueueType)) }
         if !self.taskQueue.isEmpty { writer.text(4, self.taskQueue) }
@@ -1111,6 +1132,7 @@ extension ImportSettingResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }

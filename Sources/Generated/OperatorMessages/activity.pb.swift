@@ -11,38 +11,38 @@ extension Temporal {
     public struct ActivityExecutionInfo: ComparedByEncoding {
         public var activityID: String
         public var runID: String
-        public var activityType: Temporal.ActivityType?
+        public var activityType: Optional<Temporal.ActivityType>
         public var status: Temporal.ActivityExecutionStatus
         public var runState: Temporal.PendingActivityState
         public var taskQueue: String
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
-        public var heartbeatTimeout: Temporal.Duration?
-        public var retryPolicy: Temporal.RetryPolicy?
+        public var scheduleToCloseTimeout: Optional<Temporal.Duration>
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
+        public var heartbeatTimeout: Optional<Temporal.Duration>
+        public var retryPolicy: Optional<Temporal.RetryPolicy>
         public var heartbeatDetails: [UInt8]
-        public var lastHeartbeatTime: Temporal.Timestamp?
-        public var lastStartedTime: Temporal.Timestamp?
+        public var lastHeartbeatTime: Optional<Temporal.Timestamp>
+        public var lastStartedTime: Optional<Temporal.Timestamp>
         public var attempt: Int32
-        public var executionDuration: Temporal.Duration?
-        public var scheduleTime: Temporal.Timestamp?
-        public var expirationTime: Temporal.Timestamp?
-        public var closeTime: Temporal.Timestamp?
+        public var executionDuration: Optional<Temporal.Duration>
+        public var scheduleTime: Optional<Temporal.Timestamp>
+        public var expirationTime: Optional<Temporal.Timestamp>
+        public var closeTime: Optional<Temporal.Timestamp>
         public var lastFailure: [UInt8]
         public var lastWorkerIdentity: String
-        public var currentRetryInterval: Temporal.Duration?
-        public var lastAttemptCompleteTime: Temporal.Timestamp?
-        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var currentRetryInterval: Optional<Temporal.Duration>
+        public var lastAttemptCompleteTime: Optional<Temporal.Timestamp>
+        public var nextAttemptScheduleTime: Optional<Temporal.Timestamp>
         public var priority: [UInt8]
         public var stateTransitionCount: Int64
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var header: [UInt8]
         public var userMetadata: [UInt8]
         public var canceledReason: String
         public var links: [[UInt8]]
         public var totalHeartbeatCount: Int64
-        public var startDelay: Temporal.Duration?
-        public var executionTime: Temporal.Timestamp?
+        public var startDelay: Optional<Temporal.Duration>
+        public var executionTime: Optional<Temporal.Timestamp>
         public var propagatedNexusSerializationContext: [UInt8]
         public var lastDeploymentVersion: [UInt8]
 
@@ -140,6 +140,7 @@ extension Temporal.ActivityExecutionInfo: ProtobufMessage {
             lastDeploymentVersion: FieldReader.bytes(raw.pointee.last_deployment_version))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(39, self.propagatedNexusSerializationContext) }
         if let value = self.executionTime { do { let mark = writer.count; value.write(to: &writer); writer.header(38, since: mark) } }
@@ -184,15 +185,15 @@ extension Temporal {
     public struct ActivityExecutionListInfo: ComparedByEncoding {
         public var activityID: String
         public var runID: String
-        public var activityType: Temporal.ActivityType?
-        public var scheduleTime: Temporal.Timestamp?
-        public var closeTime: Temporal.Timestamp?
+        public var activityType: Optional<Temporal.ActivityType>
+        public var scheduleTime: Optional<Temporal.Timestamp>
+        public var closeTime: Optional<Temporal.Timestamp>
         public var status: Temporal.ActivityExecutionStatus
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var taskQueue: String
         public var stateTransitionCount: Int64
-        public var executionDuration: Temporal.Duration?
-        public var executionTime: Temporal.Timestamp?
+        public var executionDuration: Optional<Temporal.Duration>
+        public var executionTime: Optional<Temporal.Timestamp>
 
         public init(activityID: String = "", runID: String = "", activityType: Temporal.ActivityType? = nil, scheduleTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.ActivityExecutionStatus = .unspecified, searchAttributes: Temporal.SearchAttributes? = nil, taskQueue: String = "", stateTransitionCount: Int64 = 0, executionDuration: Temporal.Duration? = nil, executionTime: Temporal.Timestamp? = nil) {
             self.activityID = activityID
@@ -238,6 +239,7 @@ extension Temporal.ActivityExecutionListInfo: ProtobufMessage {
             executionTime: try FieldReader.message(raw.pointee.execution_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.executionTime { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
         if let value = self.executionDuration { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
@@ -255,8 +257,8 @@ extension Temporal.ActivityExecutionListInfo: ProtobufMessage {
 
 extension Temporal {
     public struct ActivityCallbackInfo: ComparedByEncoding {
-        public var trigger: Temporal.ActivityCallbackInfo.Trigger?
-        public var info: Temporal.CallbackProgress?
+        public var trigger: Optional<Temporal.ActivityCallbackInfo.Trigger>
+        public var info: Optional<Temporal.CallbackProgress>
 
         public init(trigger: Temporal.ActivityCallbackInfo.Trigger? = nil, info: Temporal.CallbackProgress? = nil) {
             self.trigger = trigger
@@ -284,6 +286,7 @@ extension Temporal.ActivityCallbackInfo: ProtobufMessage {
             info: try FieldReader.message(raw.pointee.info))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.info { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.trigger { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -305,13 +308,14 @@ extension Temporal.ActivityCallbackInfo.ActivityClosed: ProtobufMapped {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
 
 extension Temporal.ActivityCallbackInfo {
     public struct Trigger: Equatable, Sendable {
-        public var variant: Variant?
+        public var variant: Optional<Variant>
 
         public init(variant: Variant? = nil) {
             self.variant = variant
@@ -334,6 +338,7 @@ extension Temporal.ActivityCallbackInfo.Trigger: ProtobufMapped {
             variant: try Variant.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.variant {
         case .activityClosed(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }

@@ -56,6 +56,7 @@ extension Temporal.DescribeActivityExecutionRequest: ProtobufMessage {
             includeLastFailure: raw.pointee.include_last_failure != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.includeLastFailure { writer.varint(8, self.includeLastFailure ? 1 : 0) }
         if self.includeHeartbeatDetails { writer.varint(7, self.includeHeartbeatDetails ? 1 : 0) }
@@ -71,9 +72,9 @@ extension Temporal.DescribeActivityExecutionRequest: ProtobufMessage {
 extension Temporal {
     public struct DescribeActivityExecutionResponse: ComparedByEncoding {
         public var runID: String
-        public var info: Temporal.ActivityExecutionInfo?
+        public var info: Optional<Temporal.ActivityExecutionInfo>
         public var input: [UInt8]
-        public var outcome: Temporal.ActivityExecutionOutcome?
+        public var outcome: Optional<Temporal.ActivityExecutionOutcome>
         public var longPollToken: [UInt8]
         public var callbacks: [Temporal.ActivityCallbackInfo]
 
@@ -111,6 +112,7 @@ extension Temporal.DescribeActivityExecutionResponse: ProtobufMessage {
             callbacks: try FieldReader.list(raw.pointee.n_callbacks, raw.pointee.callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeActivityExecutionResponse.callbacks") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.callbacks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         if !self.longPollToken.isEmpty { writer.bytes(5, self.longPollToken) }
@@ -158,6 +160,7 @@ extension Temporal.ListActivityExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListActivityExecutionsRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(4, self.query) }
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
@@ -197,6 +200,7 @@ extension Temporal.ListActivityExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -234,6 +238,7 @@ extension Temporal.CountActivityExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountActivityExecutionsRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(2, self.query) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -271,6 +276,7 @@ extension Temporal.CountActivityExecutionsResponse: ProtobufMessage {
             groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.CountActivityExecutionsResponse.groups") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
@@ -299,6 +305,7 @@ extension Temporal.CountActivityExecutionsResponse.AggregationGroup: ProtobufMap
             count: raw.pointee.count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
         for element in self.groupValues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }

@@ -11,8 +11,8 @@ extension Temporal {
     public struct BatchOperationInfo: ComparedByEncoding {
         public var jobID: String
         public var state: Temporal.BatchOperationState
-        public var startTime: Temporal.Timestamp?
-        public var closeTime: Temporal.Timestamp?
+        public var startTime: Optional<Temporal.Timestamp>
+        public var closeTime: Optional<Temporal.Timestamp>
         public var operationType: Temporal.BatchOperationType
 
         public init(jobID: String = "", state: Temporal.BatchOperationState = .unspecified, startTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, operationType: Temporal.BatchOperationType = .unspecified) {
@@ -47,6 +47,7 @@ extension Temporal.BatchOperationInfo: ProtobufMessage {
             operationType: Temporal.BatchOperationType(rawValue: Int32(truncatingIfNeeded: raw.pointee.operation_type.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.operationType.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.operationType.rawValue)) }
         if let value = self.closeTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }

@@ -9,13 +9,13 @@ import RaftoralTemporalMessages
 
 extension Temporal {
     public struct CallbackProgress: ComparedByEncoding {
-        public var callback: Temporal.Callback?
-        public var registrationTime: Temporal.Timestamp?
+        public var callback: Optional<Temporal.Callback>
+        public var registrationTime: Optional<Temporal.Timestamp>
         public var state: Temporal.CallbackState
         public var attempt: Int32
-        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptCompleteTime: Optional<Temporal.Timestamp>
         public var lastAttemptFailure: [UInt8]
-        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var nextAttemptScheduleTime: Optional<Temporal.Timestamp>
         public var requestID: String
 
         public init(callback: Temporal.Callback? = nil, registrationTime: Temporal.Timestamp? = nil, state: Temporal.CallbackState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil, requestID: String = "") {
@@ -56,6 +56,7 @@ extension Temporal.CallbackProgress: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.callback.v1.CallbackInfo.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(9, self.requestID) }
         if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }

@@ -9,14 +9,14 @@ import RaftoralTemporalMessages
 
 extension Temporal {
     public struct RoutingConfig: ComparedByEncoding {
-        public var currentDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var currentDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var currentVersion: String
-        public var rampingDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var rampingDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var rampingVersion: String
         public var rampingVersionPercentage: Float
-        public var currentVersionChangedTime: Temporal.Timestamp?
-        public var rampingVersionChangedTime: Temporal.Timestamp?
-        public var rampingVersionPercentageChangedTime: Temporal.Timestamp?
+        public var currentVersionChangedTime: Optional<Temporal.Timestamp>
+        public var rampingVersionChangedTime: Optional<Temporal.Timestamp>
+        public var rampingVersionPercentageChangedTime: Optional<Temporal.Timestamp>
         public var revisionNumber: Int64
 
         public init(currentDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil, currentVersion: String = "", rampingDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil, rampingVersion: String = "", rampingVersionPercentage: Float = 0, currentVersionChangedTime: Temporal.Timestamp? = nil, rampingVersionChangedTime: Temporal.Timestamp? = nil, rampingVersionPercentageChangedTime: Temporal.Timestamp? = nil, revisionNumber: Int64 = 0) {
@@ -59,6 +59,7 @@ extension Temporal.RoutingConfig: ProtobufMessage {
             revisionNumber: raw.pointee.revision_number)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.revisionNumber != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.revisionNumber)) }
         if let value = self.rampingDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
@@ -75,8 +76,8 @@ extension Temporal.RoutingConfig: ProtobufMessage {
 extension Temporal {
     public struct VersionDrainageInfo: ComparedByEncoding {
         public var status: Temporal.VersionDrainageStatus
-        public var lastChangedTime: Temporal.Timestamp?
-        public var lastCheckedTime: Temporal.Timestamp?
+        public var lastChangedTime: Optional<Temporal.Timestamp>
+        public var lastCheckedTime: Optional<Temporal.Timestamp>
 
         public init(status: Temporal.VersionDrainageStatus = .unspecified, lastChangedTime: Temporal.Timestamp? = nil, lastCheckedTime: Temporal.Timestamp? = nil) {
             self.status = status
@@ -106,6 +107,7 @@ extension Temporal.VersionDrainageInfo: ProtobufMessage {
             lastCheckedTime: try FieldReader.message(raw.pointee.last_checked_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.lastCheckedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if let value = self.lastChangedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -117,8 +119,8 @@ extension Temporal {
     public struct WorkerDeploymentInfo: ComparedByEncoding {
         public var name: String
         public var versionSummaries: [Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary]
-        public var createTime: Temporal.Timestamp?
-        public var routingConfig: Temporal.RoutingConfig?
+        public var createTime: Optional<Temporal.Timestamp>
+        public var routingConfig: Optional<Temporal.RoutingConfig>
         public var lastModifierIdentity: String
         public var managerIdentity: String
         public var routingConfigUpdateState: Temporal.RoutingConfigUpdateState
@@ -159,6 +161,7 @@ extension Temporal.WorkerDeploymentInfo: ProtobufMessage {
             routingConfigUpdateState: Temporal.RoutingConfigUpdateState(rawValue: Int32(truncatingIfNeeded: raw.pointee.routing_config_update_state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.routingConfigUpdateState.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.routingConfigUpdateState.rawValue)) }
         if !self.managerIdentity.isEmpty { writer.text(6, self.managerIdentity) }
@@ -174,16 +177,16 @@ extension Temporal.WorkerDeploymentInfo {
     public struct WorkerDeploymentVersionSummary: Equatable, Sendable {
         public var version: String
         public var status: Temporal.WorkerDeploymentVersionStatus
-        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
-        public var createTime: Temporal.Timestamp?
+        public var deploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
+        public var createTime: Optional<Temporal.Timestamp>
         public var drainageStatus: Temporal.VersionDrainageStatus
-        public var drainageInfo: Temporal.VersionDrainageInfo?
-        public var currentSinceTime: Temporal.Timestamp?
-        public var rampingSinceTime: Temporal.Timestamp?
-        public var routingUpdateTime: Temporal.Timestamp?
-        public var firstActivationTime: Temporal.Timestamp?
-        public var lastCurrentTime: Temporal.Timestamp?
-        public var lastDeactivationTime: Temporal.Timestamp?
+        public var drainageInfo: Optional<Temporal.VersionDrainageInfo>
+        public var currentSinceTime: Optional<Temporal.Timestamp>
+        public var rampingSinceTime: Optional<Temporal.Timestamp>
+        public var routingUpdateTime: Optional<Temporal.Timestamp>
+        public var firstActivationTime: Optional<Temporal.Timestamp>
+        public var lastCurrentTime: Optional<Temporal.Timestamp>
+        public var lastDeactivationTime: Optional<Temporal.Timestamp>
 
         public init(version: String = "", status: Temporal.WorkerDeploymentVersionStatus = .unspecified, deploymentVersion: Temporal.WorkerDeploymentVersion? = nil, createTime: Temporal.Timestamp? = nil, drainageStatus: Temporal.VersionDrainageStatus = .unspecified, drainageInfo: Temporal.VersionDrainageInfo? = nil, currentSinceTime: Temporal.Timestamp? = nil, rampingSinceTime: Temporal.Timestamp? = nil, routingUpdateTime: Temporal.Timestamp? = nil, firstActivationTime: Temporal.Timestamp? = nil, lastCurrentTime: Temporal.Timestamp? = nil, lastDeactivationTime: Temporal.Timestamp? = nil) {
             self.version = version
@@ -222,6 +225,7 @@ extension Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary: Protobuf
             lastDeactivationTime: try FieldReader.message(raw.pointee.last_deactivation_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.lastCurrentTime { do { let mark = writer.count; value.write(to: &writer); writer.header(12, since: mark) } }
         if self.status.rawValue != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.status.rawValue)) }
@@ -242,19 +246,19 @@ extension Temporal {
     public struct WorkerDeploymentVersionInfo: ComparedByEncoding {
         public var version: String
         public var status: Temporal.WorkerDeploymentVersionStatus
-        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var deploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var deploymentName: String
-        public var createTime: Temporal.Timestamp?
-        public var routingChangedTime: Temporal.Timestamp?
-        public var currentSinceTime: Temporal.Timestamp?
-        public var rampingSinceTime: Temporal.Timestamp?
-        public var firstActivationTime: Temporal.Timestamp?
-        public var lastCurrentTime: Temporal.Timestamp?
-        public var lastDeactivationTime: Temporal.Timestamp?
+        public var createTime: Optional<Temporal.Timestamp>
+        public var routingChangedTime: Optional<Temporal.Timestamp>
+        public var currentSinceTime: Optional<Temporal.Timestamp>
+        public var rampingSinceTime: Optional<Temporal.Timestamp>
+        public var firstActivationTime: Optional<Temporal.Timestamp>
+        public var lastCurrentTime: Optional<Temporal.Timestamp>
+        public var lastDeactivationTime: Optional<Temporal.Timestamp>
         public var rampPercentage: Float
         public var taskQueueInfos: [Temporal.WorkerDeploymentVersionInfo.VersionTaskQueueInfo]
-        public var drainageInfo: Temporal.VersionDrainageInfo?
-        public var metadata: Temporal.VersionMetadata?
+        public var drainageInfo: Optional<Temporal.VersionDrainageInfo>
+        public var metadata: Optional<Temporal.VersionMetadata>
         public var lastModifierIdentity: String
 
         public init(version: String = "", status: Temporal.WorkerDeploymentVersionStatus = .unspecified, deploymentVersion: Temporal.WorkerDeploymentVersion? = nil, deploymentName: String = "", createTime: Temporal.Timestamp? = nil, routingChangedTime: Temporal.Timestamp? = nil, currentSinceTime: Temporal.Timestamp? = nil, rampingSinceTime: Temporal.Timestamp? = nil, firstActivationTime: Temporal.Timestamp? = nil, lastCurrentTime: Temporal.Timestamp? = nil, lastDeactivationTime: Temporal.Timestamp? = nil, rampPercentage: Float = 0, taskQueueInfos: [Temporal.WorkerDeploymentVersionInfo.VersionTaskQueueInfo] = [], drainageInfo: Temporal.VersionDrainageInfo? = nil, metadata: Temporal.VersionMetadata? = nil, lastModifierIdentity: String = "") {
@@ -311,6 +315,7 @@ extension Temporal.WorkerDeploymentVersionInfo: ProtobufMessage {
             lastModifierIdentity: try FieldReader.text(raw.pointee.last_modifier_identity, "temporal.api.deployment.v1.WorkerDeploymentVersionInfo.last_modifier_identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.lastModifierIdentity.isEmpty { writer.text(17, self.lastModifierIdentity) }
         if let value = self.lastCurrentTime { do { let mark = writer.count; value.write(to: &writer); writer.header(15, since: mark) } }
@@ -353,6 +358,7 @@ extension Temporal.WorkerDeploymentVersionInfo.VersionTaskQueueInfo: ProtobufMap
             type: Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: raw.pointee.type.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.type.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.type.rawValue)) }
         if !self.name.isEmpty { writer.text(1, self.name) }

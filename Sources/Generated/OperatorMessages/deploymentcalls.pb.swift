@@ -38,6 +38,7 @@ extension Temporal.DescribeWorkerDeploymentRequest: ProtobufMessage {
             deploymentName: try FieldReader.text(raw.pointee.deployment_name, "temporal.api.workflowservice.v1.DescribeWorkerDeploymentRequest.deployment_name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -47,7 +48,7 @@ extension Temporal.DescribeWorkerDeploymentRequest: ProtobufMessage {
 extension Temporal {
     public struct DescribeWorkerDeploymentResponse: ComparedByEncoding {
         public var conflictToken: [UInt8]
-        public var workerDeploymentInfo: Temporal.WorkerDeploymentInfo?
+        public var workerDeploymentInfo: Optional<Temporal.WorkerDeploymentInfo>
 
         public init(conflictToken: [UInt8] = [], workerDeploymentInfo: Temporal.WorkerDeploymentInfo? = nil) {
             self.conflictToken = conflictToken
@@ -75,6 +76,7 @@ extension Temporal.DescribeWorkerDeploymentResponse: ProtobufMessage {
             workerDeploymentInfo: try FieldReader.message(raw.pointee.worker_deployment_info))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.workerDeploymentInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
@@ -115,6 +117,7 @@ extension Temporal.ListWorkerDeploymentsRequest: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
         if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
@@ -153,6 +156,7 @@ extension Temporal.ListWorkerDeploymentsResponse: ProtobufMessage {
             workerDeployments: try FieldReader.list(raw.pointee.n_worker_deployments, raw.pointee.worker_deployments) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListWorkerDeploymentsResponse.worker_deployments") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.workerDeployments.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if !self.nextPageToken.isEmpty { writer.bytes(1, self.nextPageToken) }
@@ -162,11 +166,11 @@ extension Temporal.ListWorkerDeploymentsResponse: ProtobufMessage {
 extension Temporal.ListWorkerDeploymentsResponse {
     public struct WorkerDeploymentSummary: Equatable, Sendable {
         public var name: String
-        public var createTime: Temporal.Timestamp?
-        public var routingConfig: Temporal.RoutingConfig?
-        public var latestVersionSummary: Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary?
-        public var currentVersionSummary: Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary?
-        public var rampingVersionSummary: Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary?
+        public var createTime: Optional<Temporal.Timestamp>
+        public var routingConfig: Optional<Temporal.RoutingConfig>
+        public var latestVersionSummary: Optional<Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary>
+        public var currentVersionSummary: Optional<Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary>
+        public var rampingVersionSummary: Optional<Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary>
 
         public init(name: String = "", createTime: Temporal.Timestamp? = nil, routingConfig: Temporal.RoutingConfig? = nil, latestVersionSummary: Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary? = nil, currentVersionSummary: Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary? = nil, rampingVersionSummary: Temporal.WorkerDeploymentInfo.WorkerDeploymentVersionSummary? = nil) {
             self.name = name
@@ -193,6 +197,7 @@ extension Temporal.ListWorkerDeploymentsResponse.WorkerDeploymentSummary: Protob
             rampingVersionSummary: try FieldReader.message(raw.pointee.ramping_version_summary))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.rampingVersionSummary { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
         if let value = self.currentVersionSummary { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
@@ -207,7 +212,7 @@ extension Temporal {
     public struct DescribeWorkerDeploymentVersionRequest: ComparedByEncoding {
         public var namespace: String
         public var version: String
-        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var deploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var reportTaskQueueStats: Bool
 
         public init(namespace: String = "", version: String = "", deploymentVersion: Temporal.WorkerDeploymentVersion? = nil, reportTaskQueueStats: Bool = false) {
@@ -240,6 +245,7 @@ extension Temporal.DescribeWorkerDeploymentVersionRequest: ProtobufMessage {
             reportTaskQueueStats: raw.pointee.report_task_queue_stats != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.reportTaskQueueStats { writer.varint(4, self.reportTaskQueueStats ? 1 : 0) }
         if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -250,7 +256,7 @@ extension Temporal.DescribeWorkerDeploymentVersionRequest: ProtobufMessage {
 
 extension Temporal {
     public struct DescribeWorkerDeploymentVersionResponse: ComparedByEncoding {
-        public var workerDeploymentVersionInfo: Temporal.WorkerDeploymentVersionInfo?
+        public var workerDeploymentVersionInfo: Optional<Temporal.WorkerDeploymentVersionInfo>
         public var versionTaskQueues: [Temporal.DescribeWorkerDeploymentVersionResponse.VersionTaskQueue]
 
         public init(workerDeploymentVersionInfo: Temporal.WorkerDeploymentVersionInfo? = nil, versionTaskQueues: [Temporal.DescribeWorkerDeploymentVersionResponse.VersionTaskQueue] = []) {
@@ -279,6 +285,7 @@ extension Temporal.DescribeWorkerDeploymentVersionResponse: ProtobufMessage {
             versionTaskQueues: try FieldReader.list(raw.pointee.n_version_task_queues, raw.pointee.version_task_queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeWorkerDeploymentVersionResponse.version_task_queues") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.versionTaskQueues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.workerDeploymentVersionInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -289,7 +296,7 @@ extension Temporal.DescribeWorkerDeploymentVersionResponse {
     public struct VersionTaskQueue: Equatable, Sendable {
         public var name: String
         public var type: Temporal.TaskQueueType
-        public var stats: Temporal.TaskQueueStats?
+        public var stats: Optional<Temporal.TaskQueueStats>
         public var statsByPriorityKey: [Int32: Temporal.TaskQueueStats]
 
         public init(name: String = "", type: Temporal.TaskQueueType = .unspecified, stats: Temporal.TaskQueueStats? = nil, statsByPriorityKey: [Int32: Temporal.TaskQueueStats] = [:]) {
@@ -313,6 +320,7 @@ extension Temporal.DescribeWorkerDeploymentVersionResponse.VersionTaskQueue: Pro
             statsByPriorityKey: try FieldReader.map(raw.pointee.n_stats_by_priority_key, raw.pointee.stats_by_priority_key) { (entry) throws(DecodingFailure) in (entry.pointee.key, try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.statsByPriorityKey.isEmpty { for (key, element) in FieldWriter.descending(self.statsByPriorityKey) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if key != 0 { writer.varint(1, UInt64(truncatingIfNeeded: key)) }; writer.header(4, since: entry) } }
         if let value = self.stats { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }

@@ -38,6 +38,7 @@ extension Temporal.WorkflowExecutionFilter: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.filter.v1.WorkflowExecutionFilter.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(2, self.runID) }
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
@@ -72,6 +73,7 @@ extension Temporal.WorkflowTypeFilter: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "temporal.api.filter.v1.WorkflowTypeFilter.name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.name.isEmpty { writer.text(1, self.name) }
     }
@@ -80,8 +82,8 @@ extension Temporal.WorkflowTypeFilter: ProtobufMessage {
 extension Temporal {
     /// Both ends are included. In a list of closed workflows it applies to the time of the end.
     public struct StartTimeFilter: ComparedByEncoding {
-        public var earliestTime: Temporal.Timestamp?
-        public var latestTime: Temporal.Timestamp?
+        public var earliestTime: Optional<Temporal.Timestamp>
+        public var latestTime: Optional<Temporal.Timestamp>
 
         public init(earliestTime: Temporal.Timestamp? = nil, latestTime: Temporal.Timestamp? = nil) {
             self.earliestTime = earliestTime
@@ -109,6 +111,7 @@ extension Temporal.StartTimeFilter: ProtobufMessage {
             latestTime: try FieldReader.message(raw.pointee.latest_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.latestTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.earliestTime { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -143,6 +146,7 @@ extension Temporal.StatusFilter: ProtobufMessage {
             status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.status.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.status.rawValue)) }
     }

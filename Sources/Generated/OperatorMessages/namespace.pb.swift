@@ -15,8 +15,8 @@ extension Temporal {
         public var ownerEmail: String
         public var data: [String: String]
         public var id: String
-        public var capabilities: Temporal.NamespaceInfo.Capabilities?
-        public var limits: Temporal.NamespaceInfo.Limits?
+        public var capabilities: Optional<Temporal.NamespaceInfo.Capabilities>
+        public var limits: Optional<Temporal.NamespaceInfo.Limits>
         public var supportsSchedules: Bool
 
         public init(name: String = "", state: Temporal.NamespaceState = .unspecified, description: String = "", ownerEmail: String = "", data: [String: String] = [:], id: String = "", capabilities: Temporal.NamespaceInfo.Capabilities? = nil, limits: Temporal.NamespaceInfo.Limits? = nil, supportsSchedules: Bool = false) {
@@ -59,6 +59,7 @@ extension Temporal.NamespaceInfo: ProtobufMessage {
             supportsSchedules: raw.pointee.supports_schedules != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.supportsSchedules { writer.varint(100, self.supportsSchedules ? 1 : 0) }
         if let value = self.limits { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
@@ -133,6 +134,7 @@ extension Temporal.NamespaceInfo.Capabilities: ProtobufMapped {
             standaloneActivityOperatorCommands: raw.pointee.standalone_activity_operator_commands != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.standaloneActivityOperatorCommands { writer.varint(17, self.standaloneActivityOperatorCommands ? 1 : 0) }
         if self.standaloneActivityBatchOperations { writer.varint(16, self.standaloneActivityBatchOperations ? 1 : 0) }
@@ -175,6 +177,7 @@ extension Temporal.NamespaceInfo.Limits: ProtobufMapped {
             memoSizeLimitError: raw.pointee.memo_size_limit_error)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.memoSizeLimitError != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.memoSizeLimitError)) }
         if self.blobSizeLimitError != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.blobSizeLimitError)) }
@@ -183,7 +186,7 @@ extension Temporal.NamespaceInfo.Limits: ProtobufMapped {
 
 extension Temporal {
     public struct NamespaceConfig: ComparedByEncoding {
-        public var workflowExecutionRetentionTtl: Temporal.Duration?
+        public var workflowExecutionRetentionTtl: Optional<Temporal.Duration>
         public var badBinaries: [UInt8]
         public var historyArchivalState: Temporal.ArchivalState
         public var historyArchivalUri: String
@@ -221,6 +224,7 @@ extension Temporal.NamespaceConfig: ProtobufMessage {
             visibilityArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.visibility_archival_state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.visibilityArchivalState.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.visibilityArchivalState.rawValue)) }
         if !self.historyArchivalUri.isEmpty { writer.text(4, self.historyArchivalUri) }
@@ -267,6 +271,7 @@ extension Temporal.UpdateNamespaceInfo: ProtobufMessage {
             state: Temporal.NamespaceState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.state.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.state.rawValue)) }
         if !self.data.isEmpty { for (key, element) in FieldWriter.descending(self.data) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }

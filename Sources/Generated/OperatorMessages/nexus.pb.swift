@@ -9,12 +9,12 @@ import RaftoralTemporalMessages
 
 extension Temporal {
     public struct NexusOperationExecutionCancellationInfo: ComparedByEncoding {
-        public var requestedTime: Temporal.Timestamp?
+        public var requestedTime: Optional<Temporal.Timestamp>
         public var state: Temporal.NexusOperationCancellationState
         public var attempt: Int32
-        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptCompleteTime: Optional<Temporal.Timestamp>
         public var lastAttemptFailure: [UInt8]
-        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var nextAttemptScheduleTime: Optional<Temporal.Timestamp>
         public var reason: String
 
         public init(requestedTime: Temporal.Timestamp? = nil, state: Temporal.NexusOperationCancellationState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil, reason: String = "") {
@@ -53,6 +53,7 @@ extension Temporal.NexusOperationExecutionCancellationInfo: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.nexus.v1.NexusOperationExecutionCancellationInfo.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(8, self.reason) }
         if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
@@ -73,22 +74,22 @@ extension Temporal {
         public var operation: String
         public var status: Temporal.NexusOperationExecutionStatus
         public var state: Temporal.PendingNexusOperationState
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
+        public var scheduleToCloseTimeout: Optional<Temporal.Duration>
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
         public var attempt: Int32
-        public var scheduleTime: Temporal.Timestamp?
-        public var expirationTime: Temporal.Timestamp?
-        public var closeTime: Temporal.Timestamp?
-        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var scheduleTime: Optional<Temporal.Timestamp>
+        public var expirationTime: Optional<Temporal.Timestamp>
+        public var closeTime: Optional<Temporal.Timestamp>
+        public var lastAttemptCompleteTime: Optional<Temporal.Timestamp>
         public var lastAttemptFailure: [UInt8]
-        public var nextAttemptScheduleTime: Temporal.Timestamp?
-        public var executionDuration: Temporal.Duration?
-        public var cancellationInfo: Temporal.NexusOperationExecutionCancellationInfo?
+        public var nextAttemptScheduleTime: Optional<Temporal.Timestamp>
+        public var executionDuration: Optional<Temporal.Duration>
+        public var cancellationInfo: Optional<Temporal.NexusOperationExecutionCancellationInfo>
         public var requestID: String
         public var operationToken: String
         public var stateTransitionCount: Int64
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var nexusHeader: [String: String]
         public var userMetadata: [UInt8]
         public var links: [[UInt8]]
@@ -170,6 +171,7 @@ extension Temporal.NexusOperationExecutionInfo: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.nexus.v1.NexusOperationExecutionInfo.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(28, self.identity) }
         for element in self.links.reversed() { writer.bytes(27, element) }
@@ -208,12 +210,12 @@ extension Temporal {
         public var endpoint: String
         public var service: String
         public var operation: String
-        public var scheduleTime: Temporal.Timestamp?
-        public var closeTime: Temporal.Timestamp?
+        public var scheduleTime: Optional<Temporal.Timestamp>
+        public var closeTime: Optional<Temporal.Timestamp>
         public var status: Temporal.NexusOperationExecutionStatus
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var stateTransitionCount: Int64
-        public var executionDuration: Temporal.Duration?
+        public var executionDuration: Optional<Temporal.Duration>
 
         public init(operationID: String = "", runID: String = "", endpoint: String = "", service: String = "", operation: String = "", scheduleTime: Temporal.Timestamp? = nil, closeTime: Temporal.Timestamp? = nil, status: Temporal.NexusOperationExecutionStatus = .unspecified, searchAttributes: Temporal.SearchAttributes? = nil, stateTransitionCount: Int64 = 0, executionDuration: Temporal.Duration? = nil) {
             self.operationID = operationID
@@ -259,6 +261,7 @@ extension Temporal.NexusOperationExecutionListInfo: ProtobufMessage {
             executionDuration: try FieldReader.message(raw.pointee.execution_duration))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.executionDuration { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
         if self.stateTransitionCount != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.stateTransitionCount)) }

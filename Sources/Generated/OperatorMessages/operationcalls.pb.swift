@@ -50,6 +50,7 @@ extension Temporal.DescribeNexusOperationExecutionRequest: ProtobufMessage {
             longPollToken: FieldReader.bytes(raw.pointee.long_poll_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.longPollToken.isEmpty { writer.bytes(6, self.longPollToken) }
         if self.includeOutcome { writer.varint(5, self.includeOutcome ? 1 : 0) }
@@ -63,9 +64,9 @@ extension Temporal.DescribeNexusOperationExecutionRequest: ProtobufMessage {
 extension Temporal {
     public struct DescribeNexusOperationExecutionResponse: ComparedByEncoding {
         public var runID: String
-        public var info: Temporal.NexusOperationExecutionInfo?
+        public var info: Optional<Temporal.NexusOperationExecutionInfo>
         public var input: [UInt8]
-        public var outcome: Outcome?
+        public var outcome: Optional<Outcome>
         public var longPollToken: [UInt8]
 
         public init(runID: String = "", info: Temporal.NexusOperationExecutionInfo? = nil, input: [UInt8] = [], outcome: Outcome? = nil, longPollToken: [UInt8] = []) {
@@ -107,6 +108,7 @@ extension Temporal.DescribeNexusOperationExecutionResponse: ProtobufMessage {
             longPollToken: FieldReader.bytes(raw.pointee.long_poll_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.longPollToken.isEmpty { writer.bytes(6, self.longPollToken) }
         switch self.outcome {
@@ -167,6 +169,7 @@ extension Temporal.ListNexusOperationExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListNexusOperationExecutionsRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(4, self.query) }
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
@@ -206,6 +209,7 @@ extension Temporal.ListNexusOperationExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.operations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -243,6 +247,7 @@ extension Temporal.CountNexusOperationExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountNexusOperationExecutionsRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(2, self.query) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -280,6 +285,7 @@ extension Temporal.CountNexusOperationExecutionsResponse: ProtobufMessage {
             groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.CountNexusOperationExecutionsResponse.groups") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
@@ -308,6 +314,7 @@ extension Temporal.CountNexusOperationExecutionsResponse.AggregationGroup: Proto
             count: raw.pointee.count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
         for element in self.groupValues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }

@@ -35,6 +35,7 @@ extension Temporal.ListSearchAttributesRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.operatorservice.v1.ListSearchAttributesRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
@@ -74,6 +75,7 @@ extension Temporal.ListSearchAttributesResponse: ProtobufMessage {
             storageSchema: try FieldReader.map(raw.pointee.n_storage_schema, raw.pointee.storage_schema) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.operatorservice.v1.ListSearchAttributesResponse.storage_schema"), try FieldReader.text(entry.pointee.value, "temporal.api.operatorservice.v1.ListSearchAttributesResponse.storage_schema")) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.storageSchema.isEmpty { for (key, element) in FieldWriter.descending(self.storageSchema) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
         if !self.systemAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.systemAttributes) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
@@ -112,6 +114,7 @@ extension Temporal.AddSearchAttributesRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.operatorservice.v1.AddSearchAttributesRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(2, self.namespace) }
         if !self.searchAttributes.isEmpty { for (key, element) in FieldWriter.descending(self.searchAttributes) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
@@ -142,6 +145,7 @@ extension Temporal.AddSearchAttributesResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -177,6 +181,7 @@ extension Temporal.RemoveSearchAttributesRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.operatorservice.v1.RemoveSearchAttributesRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(2, self.namespace) }
         for element in self.searchAttributes.reversed() { writer.text(1, element) }
@@ -207,6 +212,7 @@ extension Temporal.RemoveSearchAttributesResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -242,6 +248,7 @@ extension Temporal.DeleteNamespaceRequest: ProtobufMessage {
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.operatorservice.v1.DeleteNamespaceRequest.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(2, self.namespaceID) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -276,6 +283,7 @@ extension Temporal.DeleteNamespaceResponse: ProtobufMessage {
             deletedNamespace: try FieldReader.text(raw.pointee.deleted_namespace, "temporal.api.operatorservice.v1.DeleteNamespaceResponse.deleted_namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.deletedNamespace.isEmpty { writer.text(1, self.deletedNamespace) }
     }
@@ -305,6 +313,7 @@ extension Temporal.ListClustersRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -337,6 +346,7 @@ extension Temporal.ListClustersResponse: ProtobufMessage {
             clusters: try FieldReader.list(raw.pointee.n_clusters, raw.pointee.clusters) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.operatorservice.v1.ListClustersResponse.clusters") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.clusters.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -382,6 +392,7 @@ extension Temporal.ClusterMetadata: ProtobufMessage {
             isConnectionEnabled: raw.pointee.is_connection_enabled != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isConnectionEnabled { writer.varint(6, self.isConnectionEnabled ? 1 : 0) }
         if self.historyShardCount != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.historyShardCount)) }
@@ -419,6 +430,7 @@ extension Temporal.GetNexusEndpointRequest: ProtobufMessage {
             id: try FieldReader.text(raw.pointee.id, "temporal.api.operatorservice.v1.GetNexusEndpointRequest.id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.id.isEmpty { writer.text(1, self.id) }
     }
@@ -426,7 +438,7 @@ extension Temporal.GetNexusEndpointRequest: ProtobufMessage {
 
 extension Temporal {
     public struct GetNexusEndpointResponse: ComparedByEncoding {
-        public var endpoint: Temporal.Endpoint?
+        public var endpoint: Optional<Temporal.Endpoint>
 
         public init(endpoint: Temporal.Endpoint? = nil) {
             self.endpoint = endpoint
@@ -452,6 +464,7 @@ extension Temporal.GetNexusEndpointResponse: ProtobufMessage {
             endpoint: try FieldReader.message(raw.pointee.endpoint))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.endpoint { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -459,7 +472,7 @@ extension Temporal.GetNexusEndpointResponse: ProtobufMessage {
 
 extension Temporal {
     public struct CreateNexusEndpointRequest: ComparedByEncoding {
-        public var spec: Temporal.EndpointSpec?
+        public var spec: Optional<Temporal.EndpointSpec>
 
         public init(spec: Temporal.EndpointSpec? = nil) {
             self.spec = spec
@@ -485,6 +498,7 @@ extension Temporal.CreateNexusEndpointRequest: ProtobufMessage {
             spec: try FieldReader.message(raw.pointee.spec))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.spec { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -492,7 +506,7 @@ extension Temporal.CreateNexusEndpointRequest: ProtobufMessage {
 
 extension Temporal {
     public struct CreateNexusEndpointResponse: ComparedByEncoding {
-        public var endpoint: Temporal.Endpoint?
+        public var endpoint: Optional<Temporal.Endpoint>
 
         public init(endpoint: Temporal.Endpoint? = nil) {
             self.endpoint = endpoint
@@ -518,6 +532,7 @@ extension Temporal.CreateNexusEndpointResponse: ProtobufMessage {
             endpoint: try FieldReader.message(raw.pointee.endpoint))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.endpoint { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -527,7 +542,7 @@ extension Temporal {
     public struct UpdateNexusEndpointRequest: ComparedByEncoding {
         public var id: String
         public var version: Int64
-        public var spec: Temporal.EndpointSpec?
+        public var spec: Optional<Temporal.EndpointSpec>
 
         public init(id: String = "", version: Int64 = 0, spec: Temporal.EndpointSpec? = nil) {
             self.id = id
@@ -557,6 +572,7 @@ extension Temporal.UpdateNexusEndpointRequest: ProtobufMessage {
             spec: try FieldReader.message(raw.pointee.spec))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.spec { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
@@ -566,7 +582,7 @@ extension Temporal.UpdateNexusEndpointRequest: ProtobufMessage {
 
 extension Temporal {
     public struct UpdateNexusEndpointResponse: ComparedByEncoding {
-        public var endpoint: Temporal.Endpoint?
+        public var endpoint: Optional<Temporal.Endpoint>
 
         public init(endpoint: Temporal.Endpoint? = nil) {
             self.endpoint = endpoint
@@ -592,6 +608,7 @@ extension Temporal.UpdateNexusEndpointResponse: ProtobufMessage {
             endpoint: try FieldReader.message(raw.pointee.endpoint))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.endpoint { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -628,6 +645,7 @@ extension Temporal.DeleteNexusEndpointRequest: ProtobufMessage {
             version: raw.pointee.version)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.version != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.version)) }
         if !self.id.isEmpty { writer.text(1, self.id) }
@@ -658,6 +676,7 @@ extension Temporal.DeleteNexusEndpointResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -696,6 +715,7 @@ extension Temporal.ListNexusEndpointsRequest: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "temporal.api.operatorservice.v1.ListNexusEndpointsRequest.name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.name.isEmpty { writer.text(3, self.name) }
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
@@ -734,6 +754,7 @@ extension Temporal.ListNexusEndpointsResponse: ProtobufMessage {
             endpoints: try FieldReader.list(raw.pointee.n_endpoints, raw.pointee.endpoints) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.operatorservice.v1.ListNexusEndpointsResponse.endpoints") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.endpoints.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if !self.nextPageToken.isEmpty { writer.bytes(1, self.nextPageToken) }

@@ -35,6 +35,7 @@ extension Temporal.ClusterReplicationConfig: ProtobufMessage {
             clusterName: try FieldReader.text(raw.pointee.cluster_name, "temporal.api.replication.v1.ClusterReplicationConfig.cluster_name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.clusterName.isEmpty { writer.text(1, self.clusterName) }
     }
@@ -74,6 +75,7 @@ extension Temporal.NamespaceReplicationConfig: ProtobufMessage {
             state: Temporal.ReplicationState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.state.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.state.rawValue)) }
         for element in self.clusters.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }

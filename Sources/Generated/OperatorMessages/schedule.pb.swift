@@ -9,7 +9,7 @@ import RaftoralTemporalMessages
 
 extension Temporal {
     public struct ScheduleAction: ComparedByEncoding {
-        public var startWorkflow: Temporal.NewWorkflowExecutionInfo?
+        public var startWorkflow: Optional<Temporal.NewWorkflowExecutionInfo>
 
         public init(startWorkflow: Temporal.NewWorkflowExecutionInfo? = nil) {
             self.startWorkflow = startWorkflow
@@ -35,6 +35,7 @@ extension Temporal.ScheduleAction: ProtobufMessage {
             startWorkflow: try FieldReader.message(raw.pointee.start_workflow))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.startWorkflow { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -42,10 +43,10 @@ extension Temporal.ScheduleAction: ProtobufMessage {
 
 extension Temporal {
     public struct Schedule: ComparedByEncoding {
-        public var spec: Temporal.ScheduleSpec?
-        public var action: Temporal.ScheduleAction?
-        public var policies: Temporal.SchedulePolicies?
-        public var state: Temporal.ScheduleState?
+        public var spec: Optional<Temporal.ScheduleSpec>
+        public var action: Optional<Temporal.ScheduleAction>
+        public var policies: Optional<Temporal.SchedulePolicies>
+        public var state: Optional<Temporal.ScheduleState>
 
         public init(spec: Temporal.ScheduleSpec? = nil, action: Temporal.ScheduleAction? = nil, policies: Temporal.SchedulePolicies? = nil, state: Temporal.ScheduleState? = nil) {
             self.spec = spec
@@ -77,6 +78,7 @@ extension Temporal.Schedule: ProtobufMessage {
             state: try FieldReader.message(raw.pointee.state))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.state { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if let value = self.policies { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -87,8 +89,8 @@ extension Temporal.Schedule: ProtobufMessage {
 
 extension Temporal {
     public struct ScheduleListInfo: ComparedByEncoding {
-        public var spec: Temporal.ScheduleSpec?
-        public var workflowType: Temporal.WorkflowType?
+        public var spec: Optional<Temporal.ScheduleSpec>
+        public var workflowType: Optional<Temporal.WorkflowType>
         public var notes: String
         public var paused: Bool
         public var recentActions: [Temporal.ScheduleActionResult]
@@ -128,6 +130,7 @@ extension Temporal.ScheduleListInfo: ProtobufMessage {
             futureActionTimes: try FieldReader.list(raw.pointee.n_future_action_times, raw.pointee.future_action_times) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.schedule.v1.ScheduleListInfo.future_action_times") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.futureActionTimes.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(6, since: mark) } }
         for element in self.recentActions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
@@ -141,9 +144,9 @@ extension Temporal.ScheduleListInfo: ProtobufMessage {
 extension Temporal {
     public struct ScheduleListEntry: ComparedByEncoding {
         public var scheduleID: String
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
-        public var info: Temporal.ScheduleListInfo?
+        public var memo: Optional<Temporal.Memo>
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
+        public var info: Optional<Temporal.ScheduleListInfo>
 
         public init(scheduleID: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, info: Temporal.ScheduleListInfo? = nil) {
             self.scheduleID = scheduleID
@@ -175,6 +178,7 @@ extension Temporal.ScheduleListEntry: ProtobufMessage {
             info: try FieldReader.message(raw.pointee.info))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.info { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }

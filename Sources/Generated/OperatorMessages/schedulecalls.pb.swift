@@ -11,11 +11,11 @@ extension Temporal {
     public struct CreateScheduleRequest: ComparedByEncoding {
         public var namespace: String
         public var scheduleID: String
-        public var schedule: Temporal.Schedule?
-        public var initialPatch: Temporal.SchedulePatch?
+        public var schedule: Optional<Temporal.Schedule>
+        public var initialPatch: Optional<Temporal.SchedulePatch>
         public var requestID: String
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var memo: Optional<Temporal.Memo>
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
 
         public init(namespace: String = "", scheduleID: String = "", schedule: Temporal.Schedule? = nil, initialPatch: Temporal.SchedulePatch? = nil, requestID: String = "", memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil) {
             self.namespace = namespace
@@ -53,6 +53,7 @@ extension Temporal.CreateScheduleRequest: ProtobufMessage {
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
         if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -92,6 +93,7 @@ extension Temporal.CreateScheduleResponse: ProtobufMessage {
             conflictToken: FieldReader.bytes(raw.pointee.conflict_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
     }
@@ -128,6 +130,7 @@ extension Temporal.DescribeScheduleRequest: ProtobufMessage {
             scheduleID: try FieldReader.text(raw.pointee.schedule_id, "temporal.api.workflowservice.v1.DescribeScheduleRequest.schedule_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.scheduleID.isEmpty { writer.text(2, self.scheduleID) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -136,10 +139,10 @@ extension Temporal.DescribeScheduleRequest: ProtobufMessage {
 
 extension Temporal {
     public struct DescribeScheduleResponse: ComparedByEncoding {
-        public var schedule: Temporal.Schedule?
-        public var info: Temporal.ScheduleInfo?
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var schedule: Optional<Temporal.Schedule>
+        public var info: Optional<Temporal.ScheduleInfo>
+        public var memo: Optional<Temporal.Memo>
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var conflictToken: [UInt8]
 
         public init(schedule: Temporal.Schedule? = nil, info: Temporal.ScheduleInfo? = nil, memo: Temporal.Memo? = nil, searchAttributes: Temporal.SearchAttributes? = nil, conflictToken: [UInt8] = []) {
@@ -174,6 +177,7 @@ extension Temporal.DescribeScheduleResponse: ProtobufMessage {
             conflictToken: FieldReader.bytes(raw.pointee.conflict_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.conflictToken.isEmpty { writer.bytes(5, self.conflictToken) }
         if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -187,11 +191,11 @@ extension Temporal {
     public struct UpdateScheduleRequest: ComparedByEncoding {
         public var namespace: String
         public var scheduleID: String
-        public var schedule: Temporal.Schedule?
+        public var schedule: Optional<Temporal.Schedule>
         public var conflictToken: [UInt8]
         public var requestID: String
-        public var searchAttributes: Temporal.SearchAttributes?
-        public var memo: Temporal.Memo?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
+        public var memo: Optional<Temporal.Memo>
 
         public init(namespace: String = "", scheduleID: String = "", schedule: Temporal.Schedule? = nil, conflictToken: [UInt8] = [], requestID: String = "", searchAttributes: Temporal.SearchAttributes? = nil, memo: Temporal.Memo? = nil) {
             self.namespace = namespace
@@ -229,6 +233,7 @@ extension Temporal.UpdateScheduleRequest: ProtobufMessage {
             memo: try FieldReader.message(raw.pointee.memo))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.memo { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
         if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -264,6 +269,7 @@ extension Temporal.UpdateScheduleResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -272,7 +278,7 @@ extension Temporal {
     public struct PatchScheduleRequest: ComparedByEncoding {
         public var namespace: String
         public var scheduleID: String
-        public var patch: Temporal.SchedulePatch?
+        public var patch: Optional<Temporal.SchedulePatch>
         public var requestID: String
 
         public init(namespace: String = "", scheduleID: String = "", patch: Temporal.SchedulePatch? = nil, requestID: String = "") {
@@ -305,6 +311,7 @@ extension Temporal.PatchScheduleRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.PatchScheduleRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if let value = self.patch { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -337,6 +344,7 @@ extension Temporal.PatchScheduleResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -345,8 +353,8 @@ extension Temporal {
     public struct ListScheduleMatchingTimesRequest: ComparedByEncoding {
         public var namespace: String
         public var scheduleID: String
-        public var startTime: Temporal.Timestamp?
-        public var endTime: Temporal.Timestamp?
+        public var startTime: Optional<Temporal.Timestamp>
+        public var endTime: Optional<Temporal.Timestamp>
 
         public init(namespace: String = "", scheduleID: String = "", startTime: Temporal.Timestamp? = nil, endTime: Temporal.Timestamp? = nil) {
             self.namespace = namespace
@@ -378,6 +386,7 @@ extension Temporal.ListScheduleMatchingTimesRequest: ProtobufMessage {
             endTime: try FieldReader.message(raw.pointee.end_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.endTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if let value = self.startTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -414,6 +423,7 @@ extension Temporal.ListScheduleMatchingTimesResponse: ProtobufMessage {
             startTime: try FieldReader.list(raw.pointee.n_start_time, raw.pointee.start_time) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListScheduleMatchingTimesResponse.start_time") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.startTime.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -450,6 +460,7 @@ extension Temporal.DeleteScheduleRequest: ProtobufMessage {
             scheduleID: try FieldReader.text(raw.pointee.schedule_id, "temporal.api.workflowservice.v1.DeleteScheduleRequest.schedule_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.scheduleID.isEmpty { writer.text(2, self.scheduleID) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -480,6 +491,7 @@ extension Temporal.DeleteScheduleResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -521,6 +533,7 @@ extension Temporal.ListSchedulesRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListSchedulesRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(4, self.query) }
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
@@ -560,6 +573,7 @@ extension Temporal.ListSchedulesResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.schedules.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -597,6 +611,7 @@ extension Temporal.CountSchedulesRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountSchedulesRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(2, self.query) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -631,6 +646,7 @@ extension Temporal.CountSchedulesResponse: ProtobufMessage {
             count: raw.pointee.count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }

@@ -9,11 +9,11 @@ import RaftoralTemporalMessages
 
 extension Temporal {
     public struct PollerInfo: ComparedByEncoding {
-        public var lastAccessTime: Temporal.Timestamp?
+        public var lastAccessTime: Optional<Temporal.Timestamp>
         public var identity: String
         public var ratePerSecond: Double
         public var workerVersionCapabilities: [UInt8]
-        public var deploymentOptions: Temporal.WorkerDeploymentOptions?
+        public var deploymentOptions: Optional<Temporal.WorkerDeploymentOptions>
 
         public init(lastAccessTime: Temporal.Timestamp? = nil, identity: String = "", ratePerSecond: Double = 0, workerVersionCapabilities: [UInt8] = [], deploymentOptions: Temporal.WorkerDeploymentOptions? = nil) {
             self.lastAccessTime = lastAccessTime
@@ -47,6 +47,7 @@ extension Temporal.PollerInfo: ProtobufMessage {
             deploymentOptions: try FieldReader.message(raw.pointee.deployment_options))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.deploymentOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
         if !self.workerVersionCapabilities.isEmpty { writer.bytes(4, self.workerVersionCapabilities) }
@@ -59,7 +60,7 @@ extension Temporal.PollerInfo: ProtobufMessage {
 extension Temporal {
     public struct TaskQueueStats: ComparedByEncoding {
         public var approximateBacklogCount: Int64
-        public var approximateBacklogAge: Temporal.Duration?
+        public var approximateBacklogAge: Optional<Temporal.Duration>
         public var tasksAddRate: Float
         public var tasksDispatchRate: Float
 
@@ -93,6 +94,7 @@ extension Temporal.TaskQueueStats: ProtobufMessage {
             tasksDispatchRate: raw.pointee.tasks_dispatch_rate)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.tasksDispatchRate != 0 { writer.fixed32(4, self.tasksDispatchRate.bitPattern) }
         if self.tasksAddRate != 0 { writer.fixed32(3, self.tasksAddRate.bitPattern) }
@@ -135,6 +137,7 @@ extension Temporal.TaskQueueVersionSelection: ProtobufMessage {
             allActive: raw.pointee.all_active != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.allActive { writer.varint(3, self.allActive ? 1 : 0) }
         if self.unversioned { writer.varint(2, self.unversioned ? 1 : 0) }
@@ -173,6 +176,7 @@ extension Temporal.TaskQueueVersionInfo: ProtobufMessage {
             taskReachability: Temporal.BuildIdTaskReachability(rawValue: Int32(truncatingIfNeeded: raw.pointee.task_reachability.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.taskReachability.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.taskReachability.rawValue)) }
         if !self.typesInfo.isEmpty { for (key, element) in FieldWriter.descending(self.typesInfo) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if key != 0 { writer.varint(1, UInt64(truncatingIfNeeded: key)) }; writer.header(1, since: entry) } }
@@ -182,7 +186,7 @@ extension Temporal.TaskQueueVersionInfo: ProtobufMessage {
 extension Temporal {
     public struct TaskQueueTypeInfo: ComparedByEncoding {
         public var pollers: [Temporal.PollerInfo]
-        public var stats: Temporal.TaskQueueStats?
+        public var stats: Optional<Temporal.TaskQueueStats>
 
         public init(pollers: [Temporal.PollerInfo] = [], stats: Temporal.TaskQueueStats? = nil) {
             self.pollers = pollers
@@ -210,6 +214,7 @@ extension Temporal.TaskQueueTypeInfo: ProtobufMessage {
             stats: try FieldReader.message(raw.pointee.stats))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.stats { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         for element in self.pollers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -222,7 +227,7 @@ extension Temporal {
         public var readLevel: Int64
         public var ackLevel: Int64
         public var ratePerSecond: Double
-        public var taskIDBlock: Temporal.TaskIdBlock?
+        public var taskIDBlock: Optional<Temporal.TaskIdBlock>
 
         public init(backlogCountHint: Int64 = 0, readLevel: Int64 = 0, ackLevel: Int64 = 0, ratePerSecond: Double = 0, taskIDBlock: Temporal.TaskIdBlock? = nil) {
             self.backlogCountHint = backlogCountHint
@@ -256,6 +261,7 @@ extension Temporal.TaskQueueStatus: ProtobufMessage {
             taskIDBlock: try FieldReader.message(raw.pointee.task_id_block))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.taskIDBlock { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
         if self.ratePerSecond != 0 { writer.fixed64(4, self.ratePerSecond.bitPattern) }
@@ -296,6 +302,7 @@ extension Temporal.TaskIdBlock: ProtobufMessage {
             endID: raw.pointee.end_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.endID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.endID)) }
         if self.startID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.startID)) }
@@ -305,9 +312,9 @@ extension Temporal.TaskIdBlock: ProtobufMessage {
 extension Temporal {
     public struct TaskQueueVersioningInfo: ComparedByEncoding {
         public var currentVersion: String
-        public var updateTime: Temporal.Timestamp?
-        public var currentDeploymentVersion: Temporal.WorkerDeploymentVersion?
-        public var rampingDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var updateTime: Optional<Temporal.Timestamp>
+        public var currentDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
+        public var rampingDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var rampingVersion: String
         public var rampingVersionPercentage: Float
 
@@ -345,6 +352,7 @@ extension Temporal.TaskQueueVersioningInfo: ProtobufMessage {
             rampingVersionPercentage: raw.pointee.ramping_version_percentage)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.rampingDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
         if let value = self.currentDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -386,6 +394,7 @@ extension Temporal.TaskQueuePartitionMetadata: ProtobufMessage {
             ownerHostName: try FieldReader.text(raw.pointee.owner_host_name, "temporal.api.taskqueue.v1.TaskQueuePartitionMetadata.owner_host_name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.ownerHostName.isEmpty { writer.text(2, self.ownerHostName) }
         if !self.key.isEmpty { writer.text(1, self.key) }

@@ -35,6 +35,7 @@ extension Temporal.WorkerInfo: ProtobufMessage {
             workerHeartbeat: FieldReader.bytes(raw.pointee.worker_heartbeat))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workerHeartbeat.isEmpty { writer.bytes(1, self.workerHeartbeat) }
     }
@@ -49,7 +50,7 @@ extension Temporal {
         public var sdkName: String
         public var sdkVersion: String
         public var status: Temporal.WorkerStatus
-        public var startTime: Temporal.Timestamp?
+        public var startTime: Optional<Temporal.Timestamp>
         public var hostName: String
         public var workerGroupingKey: String
         public var processID: String
@@ -104,6 +105,7 @@ extension Temporal.WorkerListInfo: ProtobufMessage {
             drivers: try FieldReader.list(raw.pointee.n_drivers, raw.pointee.drivers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.drivers.reversed() { writer.bytes(13, element) }
         for element in self.plugins.reversed() { writer.bytes(12, element) }

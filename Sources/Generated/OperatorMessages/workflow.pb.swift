@@ -9,13 +9,13 @@ import RaftoralTemporalMessages
 
 extension Temporal {
     public struct WorkflowExecutionExtendedInfo: ComparedByEncoding {
-        public var executionExpirationTime: Temporal.Timestamp?
-        public var runExpirationTime: Temporal.Timestamp?
+        public var executionExpirationTime: Optional<Temporal.Timestamp>
+        public var runExpirationTime: Optional<Temporal.Timestamp>
         public var cancelRequested: Bool
-        public var originalStartTime: Temporal.Timestamp?
+        public var originalStartTime: Optional<Temporal.Timestamp>
         public var resetRunID: String
         public var requestIDInfos: [String: Temporal.RequestIdInfo]
-        public var pauseInfo: Temporal.WorkflowExecutionPauseInfo?
+        public var pauseInfo: Optional<Temporal.WorkflowExecutionPauseInfo>
         public var propagatedNexusSerializationContext: [UInt8]
 
         public init(executionExpirationTime: Temporal.Timestamp? = nil, runExpirationTime: Temporal.Timestamp? = nil, cancelRequested: Bool = false, originalStartTime: Temporal.Timestamp? = nil, resetRunID: String = "", requestIDInfos: [String: Temporal.RequestIdInfo] = [:], pauseInfo: Temporal.WorkflowExecutionPauseInfo? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
@@ -56,6 +56,7 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(10, self.propagatedNexusSerializationContext) }
         if let value = self.pauseInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
@@ -71,7 +72,7 @@ extension Temporal.WorkflowExecutionExtendedInfo: ProtobufMessage {
 extension Temporal {
     public struct WorkflowExecutionPauseInfo: ComparedByEncoding {
         public var identity: String
-        public var pausedTime: Temporal.Timestamp?
+        public var pausedTime: Optional<Temporal.Timestamp>
         public var reason: String
 
         public init(identity: String = "", pausedTime: Temporal.Timestamp? = nil, reason: String = "") {
@@ -102,6 +103,7 @@ extension Temporal.WorkflowExecutionPauseInfo: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflow.v1.WorkflowExecutionPauseInfo.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(3, self.reason) }
         if let value = self.pausedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -111,10 +113,10 @@ extension Temporal.WorkflowExecutionPauseInfo: ProtobufMessage {
 
 extension Temporal {
     public struct WorkflowExecutionConfig: ComparedByEncoding {
-        public var taskQueue: Temporal.TaskQueue?
-        public var workflowExecutionTimeout: Temporal.Duration?
-        public var workflowRunTimeout: Temporal.Duration?
-        public var defaultWorkflowTaskTimeout: Temporal.Duration?
+        public var taskQueue: Optional<Temporal.TaskQueue>
+        public var workflowExecutionTimeout: Optional<Temporal.Duration>
+        public var workflowRunTimeout: Optional<Temporal.Duration>
+        public var defaultWorkflowTaskTimeout: Optional<Temporal.Duration>
         public var userMetadata: [UInt8]
 
         public init(taskQueue: Temporal.TaskQueue? = nil, workflowExecutionTimeout: Temporal.Duration? = nil, workflowRunTimeout: Temporal.Duration? = nil, defaultWorkflowTaskTimeout: Temporal.Duration? = nil, userMetadata: [UInt8] = []) {
@@ -149,6 +151,7 @@ extension Temporal.WorkflowExecutionConfig: ProtobufMessage {
             userMetadata: FieldReader.bytes(raw.pointee.user_metadata))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.userMetadata.isEmpty { writer.bytes(5, self.userMetadata) }
         if let value = self.defaultWorkflowTaskTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -161,9 +164,9 @@ extension Temporal.WorkflowExecutionConfig: ProtobufMessage {
 extension Temporal {
     public struct PendingWorkflowTaskInfo: ComparedByEncoding {
         public var state: Temporal.PendingWorkflowTaskState
-        public var scheduledTime: Temporal.Timestamp?
-        public var originalScheduledTime: Temporal.Timestamp?
-        public var startedTime: Temporal.Timestamp?
+        public var scheduledTime: Optional<Temporal.Timestamp>
+        public var originalScheduledTime: Optional<Temporal.Timestamp>
+        public var startedTime: Optional<Temporal.Timestamp>
         public var attempt: Int32
 
         public init(state: Temporal.PendingWorkflowTaskState = .unspecified, scheduledTime: Temporal.Timestamp? = nil, originalScheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0) {
@@ -198,6 +201,7 @@ extension Temporal.PendingWorkflowTaskInfo: ProtobufMessage {
             attempt: raw.pointee.attempt)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.attempt != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.attempt)) }
         if let value = self.startedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -247,6 +251,7 @@ extension Temporal.PendingChildExecutionInfo: ProtobufMessage {
             parentClosePolicy: Temporal.ParentClosePolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.parent_close_policy.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.parentClosePolicy.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.parentClosePolicy.rawValue)) }
         if self.initiatedID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.initiatedID)) }
@@ -259,26 +264,26 @@ extension Temporal.PendingChildExecutionInfo: ProtobufMessage {
 extension Temporal {
     public struct PendingActivityInfo: ComparedByEncoding {
         public var activityID: String
-        public var activityType: Temporal.ActivityType?
+        public var activityType: Optional<Temporal.ActivityType>
         public var state: Temporal.PendingActivityState
         public var heartbeatDetails: [UInt8]
-        public var lastHeartbeatTime: Temporal.Timestamp?
-        public var lastStartedTime: Temporal.Timestamp?
+        public var lastHeartbeatTime: Optional<Temporal.Timestamp>
+        public var lastStartedTime: Optional<Temporal.Timestamp>
         public var attempt: Int32
         public var maximumAttempts: Int32
-        public var scheduledTime: Temporal.Timestamp?
-        public var expirationTime: Temporal.Timestamp?
+        public var scheduledTime: Optional<Temporal.Timestamp>
+        public var expirationTime: Optional<Temporal.Timestamp>
         public var lastFailure: [UInt8]
         public var lastWorkerIdentity: String
-        public var currentRetryInterval: Temporal.Duration?
-        public var lastAttemptCompleteTime: Temporal.Timestamp?
-        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var currentRetryInterval: Optional<Temporal.Duration>
+        public var lastAttemptCompleteTime: Optional<Temporal.Timestamp>
+        public var nextAttemptScheduleTime: Optional<Temporal.Timestamp>
         public var paused: Bool
-        public var priority: [UInt8]?
-        public var pauseInfo: Temporal.PendingActivityInfo.PauseInfo?
-        public var activityOptions: Temporal.ActivityOptions?
+        public var priority: Optional<[UInt8]>
+        public var pauseInfo: Optional<Temporal.PendingActivityInfo.PauseInfo>
+        public var activityOptions: Optional<Temporal.ActivityOptions>
         public var lastWorkerDeploymentVersion: String
-        public var lastDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var lastDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
 
         public init(activityID: String = "", activityType: Temporal.ActivityType? = nil, state: Temporal.PendingActivityState = .unspecified, heartbeatDetails: [UInt8] = [], lastHeartbeatTime: Temporal.Timestamp? = nil, lastStartedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, maximumAttempts: Int32 = 0, scheduledTime: Temporal.Timestamp? = nil, expirationTime: Temporal.Timestamp? = nil, lastFailure: [UInt8] = [], lastWorkerIdentity: String = "", currentRetryInterval: Temporal.Duration? = nil, lastAttemptCompleteTime: Temporal.Timestamp? = nil, nextAttemptScheduleTime: Temporal.Timestamp? = nil, paused: Bool = false, priority: [UInt8]? = nil, pauseInfo: Temporal.PendingActivityInfo.PauseInfo? = nil, activityOptions: Temporal.ActivityOptions? = nil, lastWorkerDeploymentVersion: String = "", lastDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil) {
             self.activityID = activityID
@@ -344,6 +349,7 @@ extension Temporal.PendingActivityInfo: ProtobufMessage {
             lastDeploymentVersion: try FieldReader.message(raw.pointee.last_deployment_version))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.lastDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(25, since: mark) } }
         if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(24, since: mark) } }
@@ -371,8 +377,8 @@ extension Temporal.PendingActivityInfo: ProtobufMessage {
 
 extension Temporal.PendingActivityInfo {
     public struct PauseInfo: Equatable, Sendable {
-        public var pauseTime: Temporal.Timestamp?
-        public var pausedBy: PausedBy?
+        public var pauseTime: Optional<Temporal.Timestamp>
+        public var pausedBy: Optional<PausedBy>
 
         public init(pauseTime: Temporal.Timestamp? = nil, pausedBy: PausedBy? = nil) {
             self.pauseTime = pauseTime
@@ -397,6 +403,7 @@ extension Temporal.PendingActivityInfo.PauseInfo: ProtobufMapped {
             pausedBy: try PausedBy.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.pausedBy {
         case .manual(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
@@ -437,6 +444,7 @@ extension Temporal.PendingActivityInfo.PauseInfo.Manual: ProtobufMapped {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflow.v1.PendingActivityInfo.PauseInfo.Manual.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(2, self.reason) }
         if !self.identity.isEmpty { writer.text(1, self.identity) }
@@ -445,14 +453,14 @@ extension Temporal.PendingActivityInfo.PauseInfo.Manual: ProtobufMapped {
 
 extension Temporal {
     public struct CallbackInfo: ComparedByEncoding {
-        public var callback: Temporal.Callback?
-        public var trigger: Temporal.CallbackInfo.Trigger?
-        public var registrationTime: Temporal.Timestamp?
+        public var callback: Optional<Temporal.Callback>
+        public var trigger: Optional<Temporal.CallbackInfo.Trigger>
+        public var registrationTime: Optional<Temporal.Timestamp>
         public var state: Temporal.CallbackState
         public var attempt: Int32
-        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptCompleteTime: Optional<Temporal.Timestamp>
         public var lastAttemptFailure: [UInt8]
-        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var nextAttemptScheduleTime: Optional<Temporal.Timestamp>
         public var requestID: String
 
         public init(callback: Temporal.Callback? = nil, trigger: Temporal.CallbackInfo.Trigger? = nil, registrationTime: Temporal.Timestamp? = nil, state: Temporal.CallbackState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil, requestID: String = "") {
@@ -495,6 +503,7 @@ extension Temporal.CallbackInfo: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflow.v1.CallbackInfo.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(10, self.requestID) }
         if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
@@ -523,6 +532,7 @@ extension Temporal.CallbackInfo.WorkflowClosed: ProtobufMapped {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -546,6 +556,7 @@ extension Temporal.CallbackInfo.UpdateWorkflowExecutionCompleted: ProtobufMapped
             updateID: try FieldReader.text(raw.pointee.update_id, "temporal.api.workflow.v1.CallbackInfo.UpdateWorkflowExecutionCompleted.update_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.updateID.isEmpty { writer.text(1, self.updateID) }
     }
@@ -553,7 +564,7 @@ extension Temporal.CallbackInfo.UpdateWorkflowExecutionCompleted: ProtobufMapped
 
 extension Temporal.CallbackInfo {
     public struct Trigger: Equatable, Sendable {
-        public var variant: Variant?
+        public var variant: Optional<Variant>
 
         public init(variant: Variant? = nil) {
             self.variant = variant
@@ -577,6 +588,7 @@ extension Temporal.CallbackInfo.Trigger: ProtobufMapped {
             variant: try Variant.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.variant {
         case .updateWorkflowExecutionCompleted(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
@@ -602,18 +614,18 @@ extension Temporal {
         public var service: String
         public var operation: String
         public var operationID: String
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var scheduledTime: Temporal.Timestamp?
+        public var scheduleToCloseTimeout: Optional<Temporal.Duration>
+        public var scheduledTime: Optional<Temporal.Timestamp>
         public var state: Temporal.PendingNexusOperationState
         public var attempt: Int32
-        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptCompleteTime: Optional<Temporal.Timestamp>
         public var lastAttemptFailure: [UInt8]
-        public var nextAttemptScheduleTime: Temporal.Timestamp?
-        public var cancellationInfo: Temporal.NexusOperationCancellationInfo?
+        public var nextAttemptScheduleTime: Optional<Temporal.Timestamp>
+        public var cancellationInfo: Optional<Temporal.NexusOperationCancellationInfo>
         public var scheduledEventID: Int64
         public var operationToken: String
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
 
         public init(endpoint: String = "", service: String = "", operation: String = "", operationID: String = "", scheduleToCloseTimeout: Temporal.Duration? = nil, scheduledTime: Temporal.Timestamp? = nil, state: Temporal.PendingNexusOperationState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil, cancellationInfo: Temporal.NexusOperationCancellationInfo? = nil, scheduledEventID: Int64 = 0, operationToken: String = "", scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil) {
             self.endpoint = endpoint
@@ -669,6 +681,7 @@ extension Temporal.PendingNexusOperationInfo: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(17, since: mark) } }
         if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
@@ -691,12 +704,12 @@ extension Temporal.PendingNexusOperationInfo: ProtobufMessage {
 
 extension Temporal {
     public struct NexusOperationCancellationInfo: ComparedByEncoding {
-        public var requestedTime: Temporal.Timestamp?
+        public var requestedTime: Optional<Temporal.Timestamp>
         public var state: Temporal.NexusOperationCancellationState
         public var attempt: Int32
-        public var lastAttemptCompleteTime: Temporal.Timestamp?
+        public var lastAttemptCompleteTime: Optional<Temporal.Timestamp>
         public var lastAttemptFailure: [UInt8]
-        public var nextAttemptScheduleTime: Temporal.Timestamp?
+        public var nextAttemptScheduleTime: Optional<Temporal.Timestamp>
 
         public init(requestedTime: Temporal.Timestamp? = nil, state: Temporal.NexusOperationCancellationState = .unspecified, attempt: Int32 = 0, lastAttemptCompleteTime: Temporal.Timestamp? = nil, lastAttemptFailure: [UInt8] = [], nextAttemptScheduleTime: Temporal.Timestamp? = nil) {
             self.requestedTime = requestedTime
@@ -732,6 +745,7 @@ extension Temporal.NexusOperationCancellationInfo: ProtobufMessage {
             nextAttemptScheduleTime: try FieldReader.message(raw.pointee.next_attempt_schedule_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.nextAttemptScheduleTime { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
         if !self.lastAttemptFailure.isEmpty { writer.bytes(5, self.lastAttemptFailure) }
@@ -776,6 +790,7 @@ extension Temporal.RequestIdInfo: ProtobufMessage {
             buffered: raw.pointee.buffered != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.buffered { writer.varint(3, self.buffered ? 1 : 0) }
         if self.eventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventID)) }

@@ -31,6 +31,7 @@ extension Temporal.GetSystemInfoRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -38,7 +39,7 @@ extension Temporal.GetSystemInfoRequest: ProtobufMessage {
 extension Temporal {
     public struct GetSystemInfoResponse: ComparedByEncoding {
         public var serverVersion: String
-        public var capabilities: Temporal.GetSystemInfoResponse.Capabilities?
+        public var capabilities: Optional<Temporal.GetSystemInfoResponse.Capabilities>
 
         public init(serverVersion: String = "", capabilities: Temporal.GetSystemInfoResponse.Capabilities? = nil) {
             self.serverVersion = serverVersion
@@ -66,6 +67,7 @@ extension Temporal.GetSystemInfoResponse: ProtobufMessage {
             capabilities: try FieldReader.message(raw.pointee.capabilities))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.capabilities { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.serverVersion.isEmpty { writer.text(1, self.serverVersion) }
@@ -121,6 +123,7 @@ extension Temporal.GetSystemInfoResponse.Capabilities: ProtobufMapped {
             nexus: raw.pointee.nexus != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nexus { writer.varint(11, self.nexus ? 1 : 0) }
         if self.countGroupByExecutionStatus { writer.varint(10, self.countGroupByExecutionStatus ? 1 : 0) }
@@ -160,6 +163,7 @@ extension Temporal.GetClusterInfoRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -210,6 +214,7 @@ extension Temporal.GetClusterInfoResponse: ProtobufMessage {
             visibilityStore: try FieldReader.text(raw.pointee.visibility_store, "temporal.api.workflowservice.v1.GetClusterInfoResponse.visibility_store"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.visibilityStore.isEmpty { writer.text(8, self.visibilityStore) }
         if !self.persistenceStore.isEmpty { writer.text(7, self.persistenceStore) }
@@ -252,6 +257,7 @@ extension Temporal.DescribeNamespaceRequest: ProtobufMessage {
             id: try FieldReader.text(raw.pointee.id, "temporal.api.workflowservice.v1.DescribeNamespaceRequest.id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.id.isEmpty { writer.text(2, self.id) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -260,9 +266,9 @@ extension Temporal.DescribeNamespaceRequest: ProtobufMessage {
 
 extension Temporal {
     public struct DescribeNamespaceResponse: ComparedByEncoding {
-        public var namespaceInfo: Temporal.NamespaceInfo?
-        public var config: Temporal.NamespaceConfig?
-        public var replicationConfig: Temporal.NamespaceReplicationConfig?
+        public var namespaceInfo: Optional<Temporal.NamespaceInfo>
+        public var config: Optional<Temporal.NamespaceConfig>
+        public var replicationConfig: Optional<Temporal.NamespaceReplicationConfig>
         public var isGlobalNamespace: Bool
 
         public init(namespaceInfo: Temporal.NamespaceInfo? = nil, config: Temporal.NamespaceConfig? = nil, replicationConfig: Temporal.NamespaceReplicationConfig? = nil, isGlobalNamespace: Bool = false) {
@@ -295,6 +301,7 @@ extension Temporal.DescribeNamespaceResponse: ProtobufMessage {
             isGlobalNamespace: raw.pointee.is_global_namespace != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.isGlobalNamespace { writer.varint(5, self.isGlobalNamespace ? 1 : 0) }
         if let value = self.replicationConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -334,6 +341,7 @@ extension Temporal.ListNamespacesRequest: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         if self.pageSize != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.pageSize)) }
@@ -371,6 +379,7 @@ extension Temporal.ListNamespacesResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -382,7 +391,7 @@ extension Temporal {
         public var namespace: String
         public var description: String
         public var ownerEmail: String
-        public var workflowExecutionRetentionPeriod: Temporal.Duration?
+        public var workflowExecutionRetentionPeriod: Optional<Temporal.Duration>
         public var clusters: [Temporal.ClusterReplicationConfig]
         public var activeClusterName: String
         public var data: [String: String]
@@ -432,6 +441,7 @@ extension Temporal.RegisterNamespaceRequest: ProtobufMessage {
             visibilityArchivalState: Temporal.ArchivalState(rawValue: Int32(truncatingIfNeeded: raw.pointee.visibility_archival_state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.visibilityArchivalState.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.visibilityArchivalState.rawValue)) }
         if !self.historyArchivalUri.isEmpty { writer.text(11, self.historyArchivalUri) }
@@ -470,6 +480,7 @@ extension Temporal.RegisterNamespaceResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -477,9 +488,9 @@ extension Temporal.RegisterNamespaceResponse: ProtobufMessage {
 extension Temporal {
     public struct UpdateNamespaceRequest: ComparedByEncoding {
         public var namespace: String
-        public var updateInfo: Temporal.UpdateNamespaceInfo?
-        public var config: Temporal.NamespaceConfig?
-        public var replicationConfig: Temporal.NamespaceReplicationConfig?
+        public var updateInfo: Optional<Temporal.UpdateNamespaceInfo>
+        public var config: Optional<Temporal.NamespaceConfig>
+        public var replicationConfig: Optional<Temporal.NamespaceReplicationConfig>
 
         public init(namespace: String = "", updateInfo: Temporal.UpdateNamespaceInfo? = nil, config: Temporal.NamespaceConfig? = nil, replicationConfig: Temporal.NamespaceReplicationConfig? = nil) {
             self.namespace = namespace
@@ -511,6 +522,7 @@ extension Temporal.UpdateNamespaceRequest: ProtobufMessage {
             replicationConfig: try FieldReader.message(raw.pointee.replication_config))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.replicationConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if let value = self.config { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -521,9 +533,9 @@ extension Temporal.UpdateNamespaceRequest: ProtobufMessage {
 
 extension Temporal {
     public struct UpdateNamespaceResponse: ComparedByEncoding {
-        public var namespaceInfo: Temporal.NamespaceInfo?
-        public var config: Temporal.NamespaceConfig?
-        public var replicationConfig: Temporal.NamespaceReplicationConfig?
+        public var namespaceInfo: Optional<Temporal.NamespaceInfo>
+        public var config: Optional<Temporal.NamespaceConfig>
+        public var replicationConfig: Optional<Temporal.NamespaceReplicationConfig>
 
         public init(namespaceInfo: Temporal.NamespaceInfo? = nil, config: Temporal.NamespaceConfig? = nil, replicationConfig: Temporal.NamespaceReplicationConfig? = nil) {
             self.namespaceInfo = namespaceInfo
@@ -553,6 +565,7 @@ extension Temporal.UpdateNamespaceResponse: ProtobufMessage {
             replicationConfig: try FieldReader.message(raw.pointee.replication_config))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.replicationConfig { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if let value = self.config { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -588,6 +601,7 @@ extension Temporal.DeprecateNamespaceRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.DeprecateNamespaceRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
@@ -617,6 +631,7 @@ extension Temporal.DeprecateNamespaceResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -624,7 +639,7 @@ extension Temporal.DeprecateNamespaceResponse: ProtobufMessage {
 extension Temporal {
     public struct DeleteWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
 
         public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil) {
             self.namespace = namespace
@@ -652,6 +667,7 @@ extension Temporal.DeleteWorkflowExecutionRequest: ProtobufMessage {
             workflowExecution: try FieldReader.message(raw.pointee.workflow_execution))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -682,6 +698,7 @@ extension Temporal.DeleteWorkflowExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -723,6 +740,7 @@ extension Temporal.ListWorkflowExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListWorkflowExecutionsRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(4, self.query) }
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
@@ -736,8 +754,8 @@ extension Temporal {
         public var namespace: String
         public var maximumPageSize: Int32
         public var nextPageToken: [UInt8]
-        public var startTimeFilter: Temporal.StartTimeFilter?
-        public var filters: Filters?
+        public var startTimeFilter: Optional<Temporal.StartTimeFilter>
+        public var filters: Optional<Filters>
 
         public init(namespace: String = "", maximumPageSize: Int32 = 0, nextPageToken: [UInt8] = [], startTimeFilter: Temporal.StartTimeFilter? = nil, filters: Filters? = nil) {
             self.namespace = namespace
@@ -778,6 +796,7 @@ extension Temporal.ListOpenWorkflowExecutionsRequest: ProtobufMessage {
             filters: try Filters.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.filters {
         case .typeFilter(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
@@ -832,6 +851,7 @@ extension Temporal.ListOpenWorkflowExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -843,8 +863,8 @@ extension Temporal {
         public var namespace: String
         public var maximumPageSize: Int32
         public var nextPageToken: [UInt8]
-        public var startTimeFilter: Temporal.StartTimeFilter?
-        public var filters: Filters?
+        public var startTimeFilter: Optional<Temporal.StartTimeFilter>
+        public var filters: Optional<Filters>
 
         public init(namespace: String = "", maximumPageSize: Int32 = 0, nextPageToken: [UInt8] = [], startTimeFilter: Temporal.StartTimeFilter? = nil, filters: Filters? = nil) {
             self.namespace = namespace
@@ -886,6 +906,7 @@ extension Temporal.ListClosedWorkflowExecutionsRequest: ProtobufMessage {
             filters: try Filters.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.filters {
         case .statusFilter(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
@@ -942,6 +963,7 @@ extension Temporal.ListClosedWorkflowExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -985,6 +1007,7 @@ extension Temporal.ScanWorkflowExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ScanWorkflowExecutionsRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(4, self.query) }
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
@@ -1024,6 +1047,7 @@ extension Temporal.ScanWorkflowExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -1054,6 +1078,7 @@ extension Temporal.GetSearchAttributesRequest: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -1086,6 +1111,7 @@ extension Temporal.GetSearchAttributesResponse: ProtobufMessage {
             keys: try FieldReader.map(raw.pointee.n_keys, raw.pointee.keys) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.workflowservice.v1.GetSearchAttributesResponse.keys"), Temporal.IndexedValueType(rawValue: Int32(truncatingIfNeeded: entry.pointee.value.rawValue))) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.keys.isEmpty { for (key, element) in FieldWriter.descending(self.keys) { let entry = writer.count; if element.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: element.rawValue)) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
@@ -1122,6 +1148,7 @@ extension Temporal.CountWorkflowExecutionsRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountWorkflowExecutionsRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(2, self.query) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -1159,6 +1186,7 @@ extension Temporal.CountWorkflowExecutionsResponse: ProtobufMessage {
             groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.CountWorkflowExecutionsResponse.groups") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
@@ -1187,6 +1215,7 @@ extension Temporal.CountWorkflowExecutionsResponse.AggregationGroup: ProtobufMap
             count: raw.pointee.count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.count != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.count)) }
         for element in self.groupValues.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -1230,6 +1259,7 @@ extension Temporal.ListWorkersRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.ListWorkersRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(4, self.query) }
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
@@ -1272,6 +1302,7 @@ extension Temporal.ListWorkersResponse: ProtobufMessage {
             workers: try FieldReader.list(raw.pointee.n_workers, raw.pointee.workers) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListWorkersResponse.workers") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.workers.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
@@ -1310,6 +1341,7 @@ extension Temporal.DescribeWorkerRequest: ProtobufMessage {
             workerInstanceKey: try FieldReader.text(raw.pointee.worker_instance_key, "temporal.api.workflowservice.v1.DescribeWorkerRequest.worker_instance_key"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workerInstanceKey.isEmpty { writer.text(2, self.workerInstanceKey) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -1318,7 +1350,7 @@ extension Temporal.DescribeWorkerRequest: ProtobufMessage {
 
 extension Temporal {
     public struct DescribeWorkerResponse: ComparedByEncoding {
-        public var workerInfo: Temporal.WorkerInfo?
+        public var workerInfo: Optional<Temporal.WorkerInfo>
 
         public init(workerInfo: Temporal.WorkerInfo? = nil) {
             self.workerInfo = workerInfo
@@ -1344,6 +1376,7 @@ extension Temporal.DescribeWorkerResponse: ProtobufMessage {
             workerInfo: try FieldReader.message(raw.pointee.worker_info))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.workerInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -1352,7 +1385,7 @@ extension Temporal.DescribeWorkerResponse: ProtobufMessage {
 extension Temporal {
     public struct DescribeWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
 
         public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil) {
             self.namespace = namespace
@@ -1380,6 +1413,7 @@ extension Temporal.DescribeWorkflowExecutionRequest: ProtobufMessage {
             execution: try FieldReader.message(raw.pointee.execution))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -1388,12 +1422,12 @@ extension Temporal.DescribeWorkflowExecutionRequest: ProtobufMessage {
 
 extension Temporal {
     public struct DescribeWorkflowExecutionResponse: ComparedByEncoding {
-        public var executionConfig: Temporal.WorkflowExecutionConfig?
-        public var workflowExecutionInfo: Temporal.WorkflowExecutionInfo?
+        public var executionConfig: Optional<Temporal.WorkflowExecutionConfig>
+        public var workflowExecutionInfo: Optional<Temporal.WorkflowExecutionInfo>
         public var pendingActivities: [Temporal.PendingActivityInfo]
         public var pendingChildren: [Temporal.PendingChildExecutionInfo]
-        public var pendingWorkflowTask: Temporal.PendingWorkflowTaskInfo?
-        public var workflowExtendedInfo: Temporal.WorkflowExecutionExtendedInfo?
+        public var pendingWorkflowTask: Optional<Temporal.PendingWorkflowTaskInfo>
+        public var workflowExtendedInfo: Optional<Temporal.WorkflowExecutionExtendedInfo>
         public var callbacks: [Temporal.CallbackInfo]
         public var pendingNexusOperations: [Temporal.PendingNexusOperationInfo]
 
@@ -1435,6 +1469,7 @@ extension Temporal.DescribeWorkflowExecutionResponse: ProtobufMessage {
             pendingNexusOperations: try FieldReader.list(raw.pointee.n_pending_nexus_operations, raw.pointee.pending_nexus_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeWorkflowExecutionResponse.pending_nexus_operations") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.workflowExtendedInfo { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
         for element in self.pendingNexusOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
@@ -1450,12 +1485,12 @@ extension Temporal.DescribeWorkflowExecutionResponse: ProtobufMessage {
 extension Temporal {
     public struct DescribeTaskQueueRequest: ComparedByEncoding {
         public var namespace: String
-        public var taskQueue: Temporal.TaskQueue?
+        public var taskQueue: Optional<Temporal.TaskQueue>
         public var taskQueueType: Temporal.TaskQueueType
         public var reportStats: Bool
         public var includeTaskQueueStatus: Bool
         public var apiMode: Temporal.DescribeTaskQueueMode
-        public var versions: Temporal.TaskQueueVersionSelection?
+        public var versions: Optional<Temporal.TaskQueueVersionSelection>
         public var taskQueueTypes: [Temporal.TaskQueueType]
         public var reportPollers: Bool
         public var reportTaskReachability: Bool
@@ -1505,6 +1540,7 @@ extension Temporal.DescribeTaskQueueRequest: ProtobufMessage {
             reportConfig: raw.pointee.report_config != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.reportConfig { writer.varint(11, self.reportConfig ? 1 : 0) }
         if self.reportTaskReachability { writer.varint(10, self.reportTaskReachability ? 1 : 0) }
@@ -1523,12 +1559,12 @@ extension Temporal.DescribeTaskQueueRequest: ProtobufMessage {
 extension Temporal {
     public struct DescribeTaskQueueResponse: ComparedByEncoding {
         public var pollers: [Temporal.PollerInfo]
-        public var stats: Temporal.TaskQueueStats?
-        public var taskQueueStatus: Temporal.TaskQueueStatus?
+        public var stats: Optional<Temporal.TaskQueueStats>
+        public var taskQueueStatus: Optional<Temporal.TaskQueueStatus>
         public var versionsInfo: [String: Temporal.TaskQueueVersionInfo]
-        public var versioningInfo: Temporal.TaskQueueVersioningInfo?
-        public var config: Temporal.TaskQueueConfig?
-        public var effectiveRateLimit: Temporal.DescribeTaskQueueResponse.EffectiveRateLimit?
+        public var versioningInfo: Optional<Temporal.TaskQueueVersioningInfo>
+        public var config: Optional<Temporal.TaskQueueConfig>
+        public var effectiveRateLimit: Optional<Temporal.DescribeTaskQueueResponse.EffectiveRateLimit>
         public var statsByPriorityKey: [Int32: Temporal.TaskQueueStats]
 
         public init(pollers: [Temporal.PollerInfo] = [], stats: Temporal.TaskQueueStats? = nil, taskQueueStatus: Temporal.TaskQueueStatus? = nil, versionsInfo: [String: Temporal.TaskQueueVersionInfo] = [:], versioningInfo: Temporal.TaskQueueVersioningInfo? = nil, config: Temporal.TaskQueueConfig? = nil, effectiveRateLimit: Temporal.DescribeTaskQueueResponse.EffectiveRateLimit? = nil, statsByPriorityKey: [Int32: Temporal.TaskQueueStats] = [:]) {
@@ -1569,6 +1605,7 @@ extension Temporal.DescribeTaskQueueResponse: ProtobufMessage {
             statsByPriorityKey: try FieldReader.map(raw.pointee.n_stats_by_priority_key, raw.pointee.stats_by_priority_key) { (entry) throws(DecodingFailure) in (entry.pointee.key, try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.statsByPriorityKey.isEmpty { for (key, element) in FieldWriter.descending(self.statsByPriorityKey) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if key != 0 { writer.varint(1, UInt64(truncatingIfNeeded: key)) }; writer.header(8, since: entry) } }
         if let value = self.effectiveRateLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -1603,6 +1640,7 @@ extension Temporal.DescribeTaskQueueResponse.EffectiveRateLimit: ProtobufMapped 
             rateLimitSource: Temporal.RateLimitSource(rawValue: Int32(truncatingIfNeeded: raw.pointee.rate_limit_source.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.rateLimitSource.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.rateLimitSource.rawValue)) }
         if self.requestsPerSecond != 0 { writer.fixed32(1, self.requestsPerSecond.bitPattern) }
@@ -1612,7 +1650,7 @@ extension Temporal.DescribeTaskQueueResponse.EffectiveRateLimit: ProtobufMapped 
 extension Temporal {
     public struct ListTaskQueuePartitionsRequest: ComparedByEncoding {
         public var namespace: String
-        public var taskQueue: Temporal.TaskQueue?
+        public var taskQueue: Optional<Temporal.TaskQueue>
 
         public init(namespace: String = "", taskQueue: Temporal.TaskQueue? = nil) {
             self.namespace = namespace
@@ -1640,6 +1678,7 @@ extension Temporal.ListTaskQueuePartitionsRequest: ProtobufMessage {
             taskQueue: try FieldReader.message(raw.pointee.task_queue))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.taskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -1677,6 +1716,7 @@ extension Temporal.ListTaskQueuePartitionsResponse: ProtobufMessage {
             workflowTaskQueuePartitions: try FieldReader.list(raw.pointee.n_workflow_task_queue_partitions, raw.pointee.workflow_task_queue_partitions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ListTaskQueuePartitionsResponse.workflow_task_queue_partitions") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.workflowTaskQueuePartitions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         for element in self.activityTaskQueuePartitions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -1720,6 +1760,7 @@ extension Temporal.StopBatchOperationRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.StopBatchOperationRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(4, self.identity) }
         if !self.reason.isEmpty { writer.text(3, self.reason) }
@@ -1752,6 +1793,7 @@ extension Temporal.StopBatchOperationResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -1787,6 +1829,7 @@ extension Temporal.DescribeBatchOperationRequest: ProtobufMessage {
             jobID: try FieldReader.text(raw.pointee.job_id, "temporal.api.workflowservice.v1.DescribeBatchOperationRequest.job_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.jobID.isEmpty { writer.text(2, self.jobID) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -1798,8 +1841,8 @@ extension Temporal {
         public var operationType: Temporal.BatchOperationType
         public var jobID: String
         public var state: Temporal.BatchOperationState
-        public var startTime: Temporal.Timestamp?
-        public var closeTime: Temporal.Timestamp?
+        public var startTime: Optional<Temporal.Timestamp>
+        public var closeTime: Optional<Temporal.Timestamp>
         public var totalOperationCount: Int64
         public var completeOperationCount: Int64
         public var failureOperationCount: Int64
@@ -1854,6 +1897,7 @@ extension Temporal.DescribeBatchOperationResponse: ProtobufMessage {
             executions: try FieldReader.list(raw.pointee.n_executions, raw.pointee.executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.DescribeBatchOperationResponse.executions") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(12, since: mark) } }
         if !self.query.isEmpty { writer.text(11, self.query) }
@@ -1904,6 +1948,7 @@ extension Temporal.ListBatchOperationsRequest: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
         if self.pageSize != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.pageSize)) }
@@ -1942,6 +1987,7 @@ extension Temporal.ListBatchOperationsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.operationInfo.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -1951,11 +1997,11 @@ extension Temporal.ListBatchOperationsResponse: ProtobufMessage {
 extension Temporal {
     public struct PauseActivityRequest: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
         public var identity: String
         public var reason: String
         public var requestID: String
-        public var activity: Activity?
+        public var activity: Optional<Activity>
 
         public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", reason: String = "", requestID: String = "", activity: Activity? = nil) {
             self.namespace = namespace
@@ -1998,6 +2044,7 @@ extension Temporal.PauseActivityRequest: ProtobufMessage {
             activity: try Activity.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(7, self.requestID) }
         if !self.reason.isEmpty { writer.text(6, self.reason) }
@@ -2046,6 +2093,7 @@ extension Temporal.PauseActivityResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2053,12 +2101,12 @@ extension Temporal.PauseActivityResponse: ProtobufMessage {
 extension Temporal {
     public struct UnpauseActivityRequest: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
         public var identity: String
-        public var activity: Activity?
+        public var activity: Optional<Activity>
         public var resetAttempts: Bool
         public var resetHeartbeat: Bool
-        public var jitter: Temporal.Duration?
+        public var jitter: Optional<Temporal.Duration>
 
         public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", activity: Activity? = nil, resetAttempts: Bool = false, resetHeartbeat: Bool = false, jitter: Temporal.Duration? = nil) {
             self.namespace = namespace
@@ -2104,6 +2152,7 @@ extension Temporal.UnpauseActivityRequest: ProtobufMessage {
             jitter: try FieldReader.message(raw.pointee.jitter))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
         if self.resetHeartbeat { writer.varint(8, self.resetHeartbeat ? 1 : 0) }
@@ -2155,6 +2204,7 @@ extension Temporal.UnpauseActivityResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2162,13 +2212,13 @@ extension Temporal.UnpauseActivityResponse: ProtobufMessage {
 extension Temporal {
     public struct ResetActivityRequest: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
         public var identity: String
         public var resetHeartbeat: Bool
         public var keepPaused: Bool
         public var restoreOriginalOptions: Bool
-        public var activity: Activity?
-        public var jitter: Temporal.Duration?
+        public var activity: Optional<Activity>
+        public var jitter: Optional<Temporal.Duration>
 
         public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", resetHeartbeat: Bool = false, keepPaused: Bool = false, restoreOriginalOptions: Bool = false, activity: Activity? = nil, jitter: Temporal.Duration? = nil) {
             self.namespace = namespace
@@ -2216,6 +2266,7 @@ extension Temporal.ResetActivityRequest: ProtobufMessage {
             jitter: try FieldReader.message(raw.pointee.jitter))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.activity {
         case .matchAll(let value)?: writer.varint(10, value ? 1 : 0)
@@ -2271,6 +2322,7 @@ extension Temporal.ResetActivityResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2278,12 +2330,12 @@ extension Temporal.ResetActivityResponse: ProtobufMessage {
 extension Temporal {
     public struct UpdateActivityOptionsRequest: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
         public var identity: String
-        public var activityOptions: Temporal.ActivityOptions?
-        public var updateMask: Temporal.FieldMask?
+        public var activityOptions: Optional<Temporal.ActivityOptions>
+        public var updateMask: Optional<Temporal.FieldMask>
         public var restoreOriginal: Bool
-        public var activity: Activity?
+        public var activity: Optional<Activity>
 
         public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, identity: String = "", activityOptions: Temporal.ActivityOptions? = nil, updateMask: Temporal.FieldMask? = nil, restoreOriginal: Bool = false, activity: Activity? = nil) {
             self.namespace = namespace
@@ -2329,6 +2381,7 @@ extension Temporal.UpdateActivityOptionsRequest: ProtobufMessage {
             activity: try Activity.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.activity {
         case .matchAll(let value)?: writer.varint(9, value ? 1 : 0)
@@ -2361,7 +2414,7 @@ extension Temporal.UpdateActivityOptionsRequest.Activity {
 
 extension Temporal {
     public struct UpdateActivityOptionsResponse: ComparedByEncoding {
-        public var activityOptions: Temporal.ActivityOptions?
+        public var activityOptions: Optional<Temporal.ActivityOptions>
 
         public init(activityOptions: Temporal.ActivityOptions? = nil) {
             self.activityOptions = activityOptions
@@ -2387,6 +2440,7 @@ extension Temporal.UpdateActivityOptionsResponse: ProtobufMessage {
             activityOptions: try FieldReader.message(raw.pointee.activity_options))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -2423,6 +2477,7 @@ extension Temporal.CountWorkersRequest: ProtobufMessage {
             query: try FieldReader.text(raw.pointee.query, "temporal.api.workflowservice.v1.CountWorkersRequest.query"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.query.isEmpty { writer.text(2, self.query) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -2457,6 +2512,7 @@ extension Temporal.CountWorkersResponse: ProtobufMessage {
             count: raw.pointee.count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.count != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.count)) }
     }

@@ -8,14 +8,14 @@ import RaftoralProtobuf
 
 extension Temporal {
     public struct ActivityOptions: ComparedByEncoding {
-        public var taskQueue: Temporal.TaskQueue?
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
-        public var heartbeatTimeout: Temporal.Duration?
-        public var retryPolicy: Temporal.RetryPolicy?
-        public var priority: [UInt8]?
-        public var startDelay: Temporal.Duration?
+        public var taskQueue: Optional<Temporal.TaskQueue>
+        public var scheduleToCloseTimeout: Optional<Temporal.Duration>
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
+        public var heartbeatTimeout: Optional<Temporal.Duration>
+        public var retryPolicy: Optional<Temporal.RetryPolicy>
+        public var priority: Optional<[UInt8]>
+        public var startDelay: Optional<Temporal.Duration>
 
         public init(taskQueue: Temporal.TaskQueue? = nil, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8]? = nil, startDelay: Temporal.Duration? = nil) {
             self.taskQueue = taskQueue
@@ -55,6 +55,7 @@ extension Temporal.ActivityOptions: ProtobufMessage {
             startDelay: try FieldReader.message(raw.pointee.start_delay))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.startDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
         if let value = self.priority { writer.bytes(7, value) }
@@ -69,7 +70,7 @@ extension Temporal.ActivityOptions: ProtobufMessage {
 
 extension Temporal {
     public struct ActivityExecutionOutcome: ComparedByEncoding {
-        public var value: Value?
+        public var value: Optional<Value>
         public var retryState: Temporal.RetryState
 
         public init(value: Value? = nil, retryState: Temporal.RetryState = .unspecified) {
@@ -105,6 +106,7 @@ extension Temporal.ActivityExecutionOutcome: ProtobufMessage {
             retryState: Temporal.RetryState(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.retryState.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
         switch self.value {

@@ -11,24 +11,24 @@ extension Temporal {
         public var namespace: String
         public var requestID: String
         public var activityID: String
-        public var activityType: Temporal.ActivityType?
-        public var taskQueue: Temporal.TaskQueue?
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
-        public var heartbeatTimeout: Temporal.Duration?
-        public var retryPolicy: Temporal.RetryPolicy?
+        public var activityType: Optional<Temporal.ActivityType>
+        public var taskQueue: Optional<Temporal.TaskQueue>
+        public var scheduleToCloseTimeout: Optional<Temporal.Duration>
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
+        public var heartbeatTimeout: Optional<Temporal.Duration>
+        public var retryPolicy: Optional<Temporal.RetryPolicy>
         public var input: [UInt8]
         public var idReusePolicy: Temporal.ActivityIdReusePolicy
         public var idConflictPolicy: Temporal.ActivityIdConflictPolicy
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var header: [UInt8]
         public var userMetadata: [UInt8]
         public var priority: [UInt8]
         public var completionCallbacks: [Temporal.Callback]
         public var links: [[UInt8]]
-        public var onConflictOptions: Temporal.OnConflictOptions?
-        public var startDelay: Temporal.Duration?
+        public var onConflictOptions: Optional<Temporal.OnConflictOptions>
+        public var startDelay: Optional<Temporal.Duration>
         public var propagatedNexusSerializationContext: [UInt8]
 
         public init(namespace: String = "", requestID: String = "", activityID: String = "", activityType: Temporal.ActivityType? = nil, taskQueue: Temporal.TaskQueue? = nil, scheduleToCloseTimeout: Temporal.Duration? = nil, scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, input: [UInt8] = [], idReusePolicy: Temporal.ActivityIdReusePolicy = .unspecified, idConflictPolicy: Temporal.ActivityIdConflictPolicy = .unspecified, searchAttributes: Temporal.SearchAttributes? = nil, header: [UInt8] = [], userMetadata: [UInt8] = [], priority: [UInt8] = [], completionCallbacks: [Temporal.Callback] = [], links: [[UInt8]] = [], onConflictOptions: Temporal.OnConflictOptions? = nil, startDelay: Temporal.Duration? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
@@ -97,6 +97,7 @@ extension Temporal.StartActivityExecutionRequest: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(23, self.propagatedNexusSerializationContext) }
         if let value = self.startDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(22, since: mark) } }
@@ -127,7 +128,7 @@ extension Temporal {
     public struct StartActivityExecutionResponse: ComparedByEncoding {
         public var runID: String
         public var started: Bool
-        public var link: Temporal.Link?
+        public var link: Optional<Temporal.Link>
 
         public init(runID: String = "", started: Bool = false, link: Temporal.Link? = nil) {
             self.runID = runID
@@ -157,6 +158,7 @@ extension Temporal.StartActivityExecutionResponse: ProtobufMessage {
             link: try FieldReader.message(raw.pointee.link))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if self.started { writer.varint(2, self.started ? 1 : 0) }
@@ -198,6 +200,7 @@ extension Temporal.PollActivityExecutionRequest: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.PollActivityExecutionRequest.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(3, self.runID) }
         if !self.activityID.isEmpty { writer.text(2, self.activityID) }
@@ -208,7 +211,7 @@ extension Temporal.PollActivityExecutionRequest: ProtobufMessage {
 extension Temporal {
     public struct PollActivityExecutionResponse: ComparedByEncoding {
         public var runID: String
-        public var outcome: Temporal.ActivityExecutionOutcome?
+        public var outcome: Optional<Temporal.ActivityExecutionOutcome>
         public var propagatedNexusSerializationContext: [UInt8]
 
         public init(runID: String = "", outcome: Temporal.ActivityExecutionOutcome? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
@@ -239,6 +242,7 @@ extension Temporal.PollActivityExecutionResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(3, self.propagatedNexusSerializationContext) }
         if let value = self.outcome { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -289,6 +293,7 @@ extension Temporal.RequestCancelActivityExecutionRequest: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.RequestCancelActivityExecutionRequest.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(6, self.reason) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
@@ -323,6 +328,7 @@ extension Temporal.RequestCancelActivityExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -370,6 +376,7 @@ extension Temporal.TerminateActivityExecutionRequest: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.TerminateActivityExecutionRequest.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(6, self.reason) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
@@ -404,6 +411,7 @@ extension Temporal.TerminateActivityExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -442,6 +450,7 @@ extension Temporal.DeleteActivityExecutionRequest: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.DeleteActivityExecutionRequest.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(3, self.runID) }
         if !self.activityID.isEmpty { writer.text(2, self.activityID) }
@@ -473,6 +482,7 @@ extension Temporal.DeleteActivityExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }

@@ -37,6 +37,7 @@ extension Temporal.BatchOperationTermination: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationTermination.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(2, self.identity) }
         if !self.details.isEmpty { writer.bytes(1, self.details) }
@@ -74,6 +75,7 @@ extension Temporal.BatchOperationCancelActivities: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.batch.v1.BatchOperationCancelActivities.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(2, self.reason) }
         if !self.identity.isEmpty { writer.text(1, self.identity) }
@@ -111,6 +113,7 @@ extension Temporal.BatchOperationTerminateActivities: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.batch.v1.BatchOperationTerminateActivities.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(2, self.reason) }
         if !self.identity.isEmpty { writer.text(1, self.identity) }
@@ -141,6 +144,7 @@ extension Temporal.BatchOperationDeleteActivities: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -182,6 +186,7 @@ extension Temporal.BatchOperationSignal: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationSignal.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(4, self.identity) }
         if !self.header.isEmpty { writer.bytes(3, self.header) }
@@ -218,6 +223,7 @@ extension Temporal.BatchOperationCancellation: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationCancellation.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
@@ -251,6 +257,7 @@ extension Temporal.BatchOperationDeletion: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.batch.v1.BatchOperationDeletion.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(1, self.identity) }
     }
@@ -261,7 +268,7 @@ extension Temporal {
         public var resetType: Temporal.ResetType
         public var resetReapplyType: Temporal.ResetReapplyType
         public var identity: String
-        public var options: Temporal.ResetOptions?
+        public var options: Optional<Temporal.ResetOptions>
         public var postResetOperations: [Temporal.PostResetOperation]
 
         public init(resetType: Temporal.ResetType = .unspecified, resetReapplyType: Temporal.ResetReapplyType = .unspecified, identity: String = "", options: Temporal.ResetOptions? = nil, postResetOperations: [Temporal.PostResetOperation] = []) {
@@ -296,6 +303,7 @@ extension Temporal.BatchOperationReset: ProtobufMessage {
             postResetOperations: try FieldReader.list(raw.pointee.n_post_reset_operations, raw.pointee.post_reset_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.batch.v1.BatchOperationReset.post_reset_operations") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.postResetOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
         if let value = self.options { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -308,8 +316,8 @@ extension Temporal.BatchOperationReset: ProtobufMessage {
 extension Temporal {
     public struct BatchOperationUpdateWorkflowExecutionOptions: ComparedByEncoding {
         public var identity: String
-        public var workflowExecutionOptions: Temporal.WorkflowExecutionOptions?
-        public var updateMask: Temporal.FieldMask?
+        public var workflowExecutionOptions: Optional<Temporal.WorkflowExecutionOptions>
+        public var updateMask: Optional<Temporal.FieldMask>
 
         public init(identity: String = "", workflowExecutionOptions: Temporal.WorkflowExecutionOptions? = nil, updateMask: Temporal.FieldMask? = nil) {
             self.identity = identity
@@ -339,6 +347,7 @@ extension Temporal.BatchOperationUpdateWorkflowExecutionOptions: ProtobufMessage
             updateMask: try FieldReader.message(raw.pointee.update_mask))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if let value = self.workflowExecutionOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -349,10 +358,10 @@ extension Temporal.BatchOperationUpdateWorkflowExecutionOptions: ProtobufMessage
 extension Temporal {
     public struct BatchOperationUnpauseActivities: ComparedByEncoding {
         public var identity: String
-        public var activity: Activity?
+        public var activity: Optional<Activity>
         public var resetAttempts: Bool
         public var resetHeartbeat: Bool
-        public var jitter: Temporal.Duration?
+        public var jitter: Optional<Temporal.Duration>
 
         public init(identity: String = "", activity: Activity? = nil, resetAttempts: Bool = false, resetHeartbeat: Bool = false, jitter: Temporal.Duration? = nil) {
             self.identity = identity
@@ -393,6 +402,7 @@ extension Temporal.BatchOperationUnpauseActivities: ProtobufMessage {
             jitter: try FieldReader.message(raw.pointee.jitter))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
         if self.resetHeartbeat { writer.varint(5, self.resetHeartbeat ? 1 : 0) }
@@ -419,10 +429,10 @@ extension Temporal.BatchOperationUnpauseActivities.Activity {
 extension Temporal {
     public struct BatchOperationResetActivities: ComparedByEncoding {
         public var identity: String
-        public var activity: Activity?
+        public var activity: Optional<Activity>
         public var resetHeartbeat: Bool
         public var keepPaused: Bool
-        public var jitter: Temporal.Duration?
+        public var jitter: Optional<Temporal.Duration>
         public var restoreOriginalOptions: Bool
 
         public init(identity: String = "", activity: Activity? = nil, resetHeartbeat: Bool = false, keepPaused: Bool = false, jitter: Temporal.Duration? = nil, restoreOriginalOptions: Bool = false) {
@@ -466,6 +476,7 @@ extension Temporal.BatchOperationResetActivities: ProtobufMessage {
             restoreOriginalOptions: raw.pointee.restore_original_options != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.restoreOriginalOptions { writer.varint(8, self.restoreOriginalOptions ? 1 : 0) }
         if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -493,9 +504,9 @@ extension Temporal.BatchOperationResetActivities.Activity {
 extension Temporal {
     public struct BatchOperationUpdateActivityOptions: ComparedByEncoding {
         public var identity: String
-        public var activity: Activity?
-        public var activityOptions: Temporal.ActivityOptions?
-        public var updateMask: Temporal.FieldMask?
+        public var activity: Optional<Activity>
+        public var activityOptions: Optional<Temporal.ActivityOptions>
+        public var updateMask: Optional<Temporal.FieldMask>
         public var restoreOriginal: Bool
 
         public init(identity: String = "", activity: Activity? = nil, activityOptions: Temporal.ActivityOptions? = nil, updateMask: Temporal.FieldMask? = nil, restoreOriginal: Bool = false) {
@@ -537,6 +548,7 @@ extension Temporal.BatchOperationUpdateActivityOptions: ProtobufMessage {
             restoreOriginal: raw.pointee.restore_original != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.restoreOriginal { writer.varint(6, self.restoreOriginal ? 1 : 0) }
         if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }

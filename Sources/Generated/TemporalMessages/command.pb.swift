@@ -10,7 +10,7 @@ extension Temporal {
     public struct Command: ComparedByEncoding {
         public var commandType: Temporal.CommandType
         public var userMetadata: [UInt8]
-        public var attributes: Attributes?
+        public var attributes: Optional<Attributes>
 
         public init(commandType: Temporal.CommandType = .unspecified, userMetadata: [UInt8] = [], attributes: Attributes? = nil) {
             self.commandType = commandType
@@ -62,6 +62,7 @@ extension Temporal.Command: ProtobufMessage {
             attributes: try Attributes.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.userMetadata.isEmpty { writer.bytes(301, self.userMetadata) }
         switch self.attributes {
@@ -117,18 +118,18 @@ extension Temporal {
     public struct ScheduleActivityTaskCommandAttributes: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var activityID: String
-            @usableFromInline var activityType: Temporal.ActivityType?
-            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var activityType: Optional<Temporal.ActivityType>
+            @usableFromInline var taskQueue: Optional<Temporal.TaskQueue>
             @usableFromInline var header: [UInt8]
             @usableFromInline var input: [UInt8]
-            @usableFromInline var scheduleToCloseTimeout: Temporal.Duration?
-            @usableFromInline var scheduleToStartTimeout: Temporal.Duration?
-            @usableFromInline var startToCloseTimeout: Temporal.Duration?
-            @usableFromInline var heartbeatTimeout: Temporal.Duration?
-            @usableFromInline var retryPolicy: Temporal.RetryPolicy?
+            @usableFromInline var scheduleToCloseTimeout: Optional<Temporal.Duration>
+            @usableFromInline var scheduleToStartTimeout: Optional<Temporal.Duration>
+            @usableFromInline var startToCloseTimeout: Optional<Temporal.Duration>
+            @usableFromInline var heartbeatTimeout: Optional<Temporal.Duration>
+            @usableFromInline var retryPolicy: Optional<Temporal.RetryPolicy>
             @usableFromInline var requestEagerExecution: Bool
             @usableFromInline var useWorkflowBuildID: Bool
-            @usableFromInline var priority: [UInt8]?
+            @usableFromInline var priority: Optional<[UInt8]>
             init(activityID: String, activityType: Temporal.ActivityType?, taskQueue: Temporal.TaskQueue?, header: [UInt8], input: [UInt8], scheduleToCloseTimeout: Temporal.Duration?, scheduleToStartTimeout: Temporal.Duration?, startToCloseTimeout: Temporal.Duration?, heartbeatTimeout: Temporal.Duration?, retryPolicy: Temporal.RetryPolicy?, requestEagerExecution: Bool, useWorkflowBuildID: Bool, priority: [UInt8]?) {
                 self.activityID = activityID
                 self.activityType = activityType
@@ -239,6 +240,7 @@ extension Temporal.ScheduleActivityTaskCommandAttributes: ProtobufMessage {
             priority: raw.pointee._priority_case.rawValue == 14 ? FieldReader.bytes(raw.pointee.priority) : nil)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.priority { writer.bytes(14, value) }
         if self.useWorkflowBuildID { writer.varint(13, self.useWorkflowBuildID ? 1 : 0) }
@@ -284,6 +286,7 @@ extension Temporal.RequestCancelActivityTaskCommandAttributes: ProtobufMessage {
             scheduledEventID: raw.pointee.scheduled_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }
@@ -292,7 +295,7 @@ extension Temporal.RequestCancelActivityTaskCommandAttributes: ProtobufMessage {
 extension Temporal {
     public struct StartTimerCommandAttributes: ComparedByEncoding {
         public var timerID: String
-        public var startToFireTimeout: Temporal.Duration?
+        public var startToFireTimeout: Optional<Temporal.Duration>
 
         public init(timerID: String = "", startToFireTimeout: Temporal.Duration? = nil) {
             self.timerID = timerID
@@ -320,6 +323,7 @@ extension Temporal.StartTimerCommandAttributes: ProtobufMessage {
             startToFireTimeout: try FieldReader.message(raw.pointee.start_to_fire_timeout))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.startToFireTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.timerID.isEmpty { writer.text(1, self.timerID) }
@@ -354,6 +358,7 @@ extension Temporal.CancelTimerCommandAttributes: ProtobufMessage {
             timerID: try FieldReader.text(raw.pointee.timer_id, "temporal.api.command.v1.CancelTimerCommandAttributes.timer_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.timerID.isEmpty { writer.text(1, self.timerID) }
     }
@@ -387,6 +392,7 @@ extension Temporal.CompleteWorkflowExecutionCommandAttributes: ProtobufMessage {
             result: FieldReader.bytes(raw.pointee.result))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.result.isEmpty { writer.bytes(1, self.result) }
     }
@@ -420,6 +426,7 @@ extension Temporal.FailWorkflowExecutionCommandAttributes: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(1, self.failure) }
     }
@@ -453,6 +460,7 @@ extension Temporal.CancelWorkflowExecutionCommandAttributes: ProtobufMessage {
             details: FieldReader.bytes(raw.pointee.details))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.details.isEmpty { writer.bytes(1, self.details) }
     }
@@ -495,6 +503,7 @@ extension Temporal.RecordMarkerCommandAttributes: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(4, self.failure) }
         if !self.header.isEmpty { writer.bytes(3, self.header) }
@@ -505,7 +514,7 @@ extension Temporal.RecordMarkerCommandAttributes: ProtobufMessage {
 
 extension Temporal {
     public struct UpsertWorkflowSearchAttributesCommandAttributes: ComparedByEncoding {
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
 
         public init(searchAttributes: Temporal.SearchAttributes? = nil) {
             self.searchAttributes = searchAttributes
@@ -531,6 +540,7 @@ extension Temporal.UpsertWorkflowSearchAttributesCommandAttributes: ProtobufMess
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -538,7 +548,7 @@ extension Temporal.UpsertWorkflowSearchAttributesCommandAttributes: ProtobufMess
 
 extension Temporal {
     public struct ModifyWorkflowPropertiesCommandAttributes: ComparedByEncoding {
-        public var upsertedMemo: Temporal.Memo?
+        public var upsertedMemo: Optional<Temporal.Memo>
 
         public init(upsertedMemo: Temporal.Memo? = nil) {
             self.upsertedMemo = upsertedMemo
@@ -564,6 +574,7 @@ extension Temporal.ModifyWorkflowPropertiesCommandAttributes: ProtobufMessage {
             upsertedMemo: try FieldReader.message(raw.pointee.upserted_memo))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.upsertedMemo { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -571,16 +582,16 @@ extension Temporal.ModifyWorkflowPropertiesCommandAttributes: ProtobufMessage {
 
 extension Temporal {
     public struct ContinueAsNewWorkflowExecutionCommandAttributes: ComparedByEncoding {
-        public var workflowType: Temporal.WorkflowType?
-        public var taskQueue: Temporal.TaskQueue?
+        public var workflowType: Optional<Temporal.WorkflowType>
+        public var taskQueue: Optional<Temporal.TaskQueue>
         public var input: [UInt8]
-        public var workflowRunTimeout: Temporal.Duration?
-        public var workflowTaskTimeout: Temporal.Duration?
-        public var backoffStartInterval: Temporal.Duration?
-        public var retryPolicy: Temporal.RetryPolicy?
+        public var workflowRunTimeout: Optional<Temporal.Duration>
+        public var workflowTaskTimeout: Optional<Temporal.Duration>
+        public var backoffStartInterval: Optional<Temporal.Duration>
+        public var retryPolicy: Optional<Temporal.RetryPolicy>
         public var header: [UInt8]
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var memo: Optional<Temporal.Memo>
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var inheritBuildID: Bool
         public var cronSchedule: String
         public var initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior
@@ -633,6 +644,7 @@ extension Temporal.ContinueAsNewWorkflowExecutionCommandAttributes: ProtobufMess
             initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.initial_versioning_behavior.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.initialVersioningBehavior.rawValue != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.initialVersioningBehavior.rawValue)) }
         if self.inheritBuildID { writer.varint(15, self.inheritBuildID ? 1 : 0) }
@@ -654,20 +666,20 @@ extension Temporal {
     public struct StartChildWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
-        public var workflowType: Temporal.WorkflowType?
-        public var taskQueue: Temporal.TaskQueue?
+        public var workflowType: Optional<Temporal.WorkflowType>
+        public var taskQueue: Optional<Temporal.TaskQueue>
         public var input: [UInt8]
-        public var workflowExecutionTimeout: Temporal.Duration?
-        public var workflowRunTimeout: Temporal.Duration?
-        public var workflowTaskTimeout: Temporal.Duration?
+        public var workflowExecutionTimeout: Optional<Temporal.Duration>
+        public var workflowRunTimeout: Optional<Temporal.Duration>
+        public var workflowTaskTimeout: Optional<Temporal.Duration>
         public var parentClosePolicy: Temporal.ParentClosePolicy
         public var control: String
         public var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
-        public var retryPolicy: Temporal.RetryPolicy?
+        public var retryPolicy: Optional<Temporal.RetryPolicy>
         public var cronSchedule: String
         public var header: [UInt8]
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var memo: Optional<Temporal.Memo>
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var inheritBuildID: Bool
         public var priority: [UInt8]
         public var versioningOverride: [UInt8]
@@ -732,6 +744,7 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes: ProtobufMessage
             versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.versioningOverride.isEmpty { writer.bytes(19, self.versioningOverride) }
         if !self.priority.isEmpty { writer.bytes(18, self.priority) }
@@ -758,7 +771,7 @@ extension Temporal.StartChildWorkflowExecutionCommandAttributes: ProtobufMessage
 extension Temporal {
     public struct SignalExternalWorkflowExecutionCommandAttributes: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
         public var signalName: String
         public var input: [UInt8]
         public var control: String
@@ -801,6 +814,7 @@ extension Temporal.SignalExternalWorkflowExecutionCommandAttributes: ProtobufMes
             header: FieldReader.bytes(raw.pointee.header))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.header.isEmpty { writer.bytes(7, self.header) }
         if self.childWorkflowOnly { writer.varint(6, self.childWorkflowOnly ? 1 : 0) }
@@ -855,6 +869,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionCommandAttributes: Prot
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.command.v1.RequestCancelExternalWorkflowExecutionCommandAttributes.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(6, self.reason) }
         if self.childWorkflowOnly { writer.varint(5, self.childWorkflowOnly ? 1 : 0) }
@@ -893,6 +908,7 @@ extension Temporal.ProtocolMessageCommandAttributes: ProtobufMessage {
             messageID: try FieldReader.text(raw.pointee.message_id, "temporal.api.command.v1.ProtocolMessageCommandAttributes.message_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.messageID.isEmpty { writer.text(1, self.messageID) }
     }
@@ -904,10 +920,10 @@ extension Temporal {
         public var service: String
         public var operation: String
         public var input: [UInt8]
-        public var scheduleToCloseTimeout: Temporal.Duration?
+        public var scheduleToCloseTimeout: Optional<Temporal.Duration>
         public var nexusHeader: [String: String]
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
 
         public init(endpoint: String = "", service: String = "", operation: String = "", input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, nexusHeader: [String: String] = [:], scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil) {
             self.endpoint = endpoint
@@ -947,6 +963,7 @@ extension Temporal.ScheduleNexusOperationCommandAttributes: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
         if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -987,6 +1004,7 @@ extension Temporal.RequestCancelNexusOperationCommandAttributes: ProtobufMessage
             scheduledEventID: raw.pointee.scheduled_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
     }

@@ -38,6 +38,7 @@ extension Temporal.Duration: ProtobufMessage {
             nanos: raw.pointee.nanos)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nanos != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nanos)) }
         if self.seconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.seconds)) }
@@ -76,6 +77,7 @@ extension Temporal.Timestamp: ProtobufMessage {
             nanos: raw.pointee.nanos)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nanos != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.nanos)) }
         if self.seconds != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.seconds)) }
@@ -111,6 +113,7 @@ extension Temporal.DoubleValue: ProtobufMessage {
             value: raw.pointee.value)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.value != 0 { writer.fixed64(1, self.value.bitPattern) }
     }
@@ -148,6 +151,7 @@ extension Temporal.AnyValue: ProtobufMessage {
             value: FieldReader.bytes(raw.pointee.value))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.value.isEmpty { writer.bytes(2, self.value) }
         if !self.typeUrl.isEmpty { writer.text(1, self.typeUrl) }
@@ -183,6 +187,7 @@ extension Temporal.FieldMask: ProtobufMessage {
             paths: try FieldReader.list(raw.pointee.n_paths, raw.pointee.paths) { (element) throws(DecodingFailure) in try FieldReader.text(element, "temporal.api.common.v1.FieldMask.paths") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.paths.reversed() { writer.text(1, element) }
     }
@@ -219,6 +224,7 @@ extension Temporal.WorkflowExecution: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.WorkflowExecution.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(2, self.runID) }
         if !self.workflowID.isEmpty { writer.text(1, self.workflowID) }
@@ -253,6 +259,7 @@ extension Temporal.WorkflowType: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "temporal.api.common.v1.WorkflowType.name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.name.isEmpty { writer.text(1, self.name) }
     }
@@ -286,6 +293,7 @@ extension Temporal.ActivityType: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "temporal.api.common.v1.ActivityType.name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.name.isEmpty { writer.text(1, self.name) }
     }
@@ -319,6 +327,7 @@ extension Temporal.WorkerVersionCapabilities: ProtobufMessage {
             useVersioning: raw.pointee.use_versioning != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.useVersioning { writer.varint(2, self.useVersioning ? 1 : 0) }
     }
@@ -355,6 +364,7 @@ extension Temporal.WorkerVersionStamp: ProtobufMessage {
             useVersioning: raw.pointee.use_versioning != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.useVersioning { writer.varint(3, self.useVersioning ? 1 : 0) }
         if !self.buildID.isEmpty { writer.text(1, self.buildID) }
@@ -393,6 +403,7 @@ extension Temporal.Payload: ProtobufMessage {
             data: FieldReader.bytes(raw.pointee.data))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.data.isEmpty { writer.bytes(2, self.data) }
         if !self.metadata.isEmpty { for (key, element) in FieldWriter.descending(self.metadata) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
@@ -427,6 +438,7 @@ extension Temporal.Payloads: ProtobufMessage {
             payloads: try FieldReader.list(raw.pointee.n_payloads, raw.pointee.payloads) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.common.v1.Payloads.payloads") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.payloads.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -460,6 +472,7 @@ extension Temporal.Memo: ProtobufMessage {
             fields: try FieldReader.map(raw.pointee.n_fields, raw.pointee.fields) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.common.v1.Memo.fields"), FieldReader.bytes(entry.pointee.value)) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.fields.isEmpty { for (key, element) in FieldWriter.descending(self.fields) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
@@ -493,6 +506,7 @@ extension Temporal.SearchAttributes: ProtobufMessage {
             indexedFields: try FieldReader.map(raw.pointee.n_indexed_fields, raw.pointee.indexed_fields) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.common.v1.SearchAttributes.indexed_fields"), try FieldReader.messageOrBlank(entry.pointee.value)) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.indexedFields.isEmpty { for (key, element) in FieldWriter.descending(self.indexedFields) { let entry = writer.count; do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
@@ -500,9 +514,9 @@ extension Temporal.SearchAttributes: ProtobufMessage {
 
 extension Temporal {
     public struct RetryPolicy: ComparedByEncoding {
-        public var initialInterval: Temporal.Duration?
+        public var initialInterval: Optional<Temporal.Duration>
         public var backoffCoefficient: Double
-        public var maximumInterval: Temporal.Duration?
+        public var maximumInterval: Optional<Temporal.Duration>
         public var maximumAttempts: Int32
         public var nonRetryableErrorTypes: [String]
 
@@ -538,6 +552,7 @@ extension Temporal.RetryPolicy: ProtobufMessage {
             nonRetryableErrorTypes: try FieldReader.list(raw.pointee.n_non_retryable_error_types, raw.pointee.non_retryable_error_types) { (element) throws(DecodingFailure) in try FieldReader.text(element, "temporal.api.common.v1.RetryPolicy.non_retryable_error_types") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.nonRetryableErrorTypes.reversed() { writer.text(5, element) }
         if self.maximumAttempts != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.maximumAttempts)) }
@@ -582,6 +597,7 @@ extension Temporal.Execution: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Execution.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(3, self.runID) }
         if !self.businessID.isEmpty { writer.text(2, self.businessID) }
@@ -591,7 +607,7 @@ extension Temporal.Execution: ProtobufMessage {
 
 extension Temporal {
     public struct ResetOptions: ComparedByEncoding {
-        public var target: Target?
+        public var target: Optional<Target>
         public var resetReapplyType: Temporal.ResetReapplyType
         public var currentRunOnly: Bool
         public var resetReapplyExcludeTypes: [Temporal.ResetReapplyExcludeType]
@@ -635,6 +651,7 @@ extension Temporal.ResetOptions: ProtobufMessage {
             resetReapplyExcludeTypes: try FieldReader.list(raw.pointee.n_reset_reapply_exclude_types, raw.pointee.reset_reapply_exclude_types) { (element) throws(DecodingFailure) in Temporal.ResetReapplyExcludeType(rawValue: Int32(truncatingIfNeeded: element.rawValue)) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.resetReapplyExcludeTypes.isEmpty { let mark = writer.count; for element in self.resetReapplyExcludeTypes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(12, since: mark) }
         if self.currentRunOnly { writer.varint(11, self.currentRunOnly ? 1 : 0) }
@@ -695,6 +712,7 @@ extension Temporal.Priority: ProtobufMessage {
             fairnessWeight: raw.pointee.fairness_weight)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.fairnessWeight != 0 { writer.fixed32(3, self.fairnessWeight.bitPattern) }
         if !self.fairnessKey.isEmpty { writer.text(2, self.fairnessKey) }
@@ -705,7 +723,7 @@ extension Temporal.Priority: ProtobufMessage {
 extension Temporal {
     /// What an answer refers to. The links of requests are passed on as they came.
     public struct Link: ComparedByEncoding {
-        public var variant: Variant?
+        public var variant: Optional<Variant>
 
         public init(variant: Variant? = nil) {
             self.variant = variant
@@ -740,6 +758,7 @@ extension Temporal.Link: ProtobufMessage {
             variant: try Variant.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.variant {
         case .workflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
@@ -768,7 +787,7 @@ extension Temporal.Link {
         public var namespace: String
         public var workflowID: String
         public var runID: String
-        public var reference: Reference?
+        public var reference: Optional<Reference>
 
         public init(namespace: String = "", workflowID: String = "", runID: String = "", reference: Reference? = nil) {
             self.namespace = namespace
@@ -798,6 +817,7 @@ extension Temporal.Link.WorkflowEvent: ProtobufMapped {
             reference: try Reference.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.reference {
         case .requestIDRef(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(101, since: mark) }
@@ -842,6 +862,7 @@ extension Temporal.Link.WorkflowEvent.EventReference: ProtobufMapped {
             eventType: Temporal.EventType(rawValue: Int32(truncatingIfNeeded: raw.pointee.event_type.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.eventType.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventType.rawValue)) }
         if self.eventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.eventID)) }
@@ -870,6 +891,7 @@ extension Temporal.Link.WorkflowEvent.RequestIdReference: ProtobufMapped {
             eventType: Temporal.EventType(rawValue: Int32(truncatingIfNeeded: raw.pointee.event_type.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.eventType.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.eventType.rawValue)) }
         if !self.requestID.isEmpty { writer.text(1, self.requestID) }
@@ -901,6 +923,7 @@ extension Temporal.Link.Activity: ProtobufMapped {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.Activity.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(3, self.runID) }
         if !self.activityID.isEmpty { writer.text(2, self.activityID) }
@@ -936,6 +959,7 @@ extension Temporal.Link.Workflow: ProtobufMapped {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.common.v1.Link.Workflow.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(4, self.reason) }
         if !self.runID.isEmpty { writer.text(3, self.runID) }
@@ -969,6 +993,7 @@ extension Temporal.Link.NexusOperation: ProtobufMapped {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.common.v1.Link.NexusOperation.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(3, self.runID) }
         if !self.operationID.isEmpty { writer.text(2, self.operationID) }
@@ -979,7 +1004,7 @@ extension Temporal.Link.NexusOperation: ProtobufMapped {
 extension Temporal {
     /// Who learns of the end of a workflow.
     public struct Callback: ComparedByEncoding {
-        public var nexus: Temporal.Callback.Nexus?
+        public var nexus: Optional<Temporal.Callback.Nexus>
         public var links: [[UInt8]]
 
         public init(nexus: Temporal.Callback.Nexus? = nil, links: [[UInt8]] = []) {
@@ -1008,6 +1033,7 @@ extension Temporal.Callback: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.links.reversed() { writer.bytes(100, element) }
         if let value = self.nexus { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -1036,6 +1062,7 @@ extension Temporal.Callback.Nexus: ProtobufMapped {
             header: try FieldReader.map(raw.pointee.n_header, raw.pointee.header) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.common.v1.Callback.Nexus.header"), try FieldReader.text(entry.pointee.value, "temporal.api.common.v1.Callback.Nexus.header")) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.header.isEmpty { for (key, element) in FieldWriter.descending(self.header) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(2, since: entry) } }
         if !self.url.isEmpty { writer.text(1, self.url) }

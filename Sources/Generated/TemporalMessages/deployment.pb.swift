@@ -40,6 +40,7 @@ extension Temporal.WorkerDeploymentOptions: ProtobufMessage {
             workerVersioningMode: Temporal.WorkerVersioningMode(rawValue: Int32(truncatingIfNeeded: raw.pointee.worker_versioning_mode.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.workerVersioningMode.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workerVersioningMode.rawValue)) }
         if !self.buildID.isEmpty { writer.text(2, self.buildID) }
@@ -78,6 +79,7 @@ extension Temporal.WorkerDeploymentVersion: ProtobufMessage {
             deploymentName: try FieldReader.text(raw.pointee.deployment_name, "temporal.api.deployment.v1.WorkerDeploymentVersion.deployment_name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
         if !self.buildID.isEmpty { writer.text(1, self.buildID) }
@@ -116,6 +118,7 @@ extension Temporal.Deployment: ProtobufMessage {
             buildID: try FieldReader.text(raw.pointee.build_id, "temporal.api.deployment.v1.Deployment.build_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.buildID.isEmpty { writer.text(2, self.buildID) }
         if !self.seriesName.isEmpty { writer.text(1, self.seriesName) }
@@ -150,6 +153,7 @@ extension Temporal.VersionMetadata: ProtobufMessage {
             entries: try FieldReader.map(raw.pointee.n_entries, raw.pointee.entries) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "temporal.api.deployment.v1.VersionMetadata.entries"), FieldReader.bytes(entry.pointee.value)) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.entries.isEmpty { for (key, element) in FieldWriter.descending(self.entries) { let entry = writer.count; if !element.isEmpty { writer.bytes(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(1, since: entry) } }
     }
@@ -157,7 +161,7 @@ extension Temporal.VersionMetadata: ProtobufMessage {
 
 extension Temporal {
     public struct InheritedAutoUpgradeInfo: ComparedByEncoding {
-        public var sourceDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var sourceDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior
 
         public init(sourceDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil, continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior = .unspecified) {
@@ -186,6 +190,7 @@ extension Temporal.InheritedAutoUpgradeInfo: ProtobufMessage {
             continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.continue_as_new_initial_versioning_behavior.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.continueAsNewInitialVersioningBehavior.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.continueAsNewInitialVersioningBehavior.rawValue)) }
         if let value = self.sourceDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }

@@ -43,6 +43,7 @@ extension Temporal.CreateWorkerDeploymentRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.CreateWorkerDeploymentRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if !self.identity.isEmpty { writer.text(4, self.identity) }
@@ -79,6 +80,7 @@ extension Temporal.CreateWorkerDeploymentResponse: ProtobufMessage {
             conflictToken: FieldReader.bytes(raw.pointee.conflict_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
     }
@@ -118,6 +120,7 @@ extension Temporal.DeleteWorkerDeploymentRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.DeleteWorkerDeploymentRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(3, self.identity) }
         if !self.deploymentName.isEmpty { writer.text(2, self.deploymentName) }
@@ -149,6 +152,7 @@ extension Temporal.DeleteWorkerDeploymentResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -202,6 +206,7 @@ extension Temporal.SetWorkerDeploymentCurrentVersionRequest: ProtobufMessage {
             allowNoPollers: raw.pointee.allow_no_pollers != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.allowNoPollers { writer.varint(9, self.allowNoPollers ? 1 : 0) }
         if !self.buildID.isEmpty { writer.text(7, self.buildID) }
@@ -218,7 +223,7 @@ extension Temporal {
     public struct SetWorkerDeploymentCurrentVersionResponse: ComparedByEncoding {
         public var conflictToken: [UInt8]
         public var previousVersion: String
-        public var previousDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var previousDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
 
         public init(conflictToken: [UInt8] = [], previousVersion: String = "", previousDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil) {
             self.conflictToken = conflictToken
@@ -248,6 +253,7 @@ extension Temporal.SetWorkerDeploymentCurrentVersionResponse: ProtobufMessage {
             previousDeploymentVersion: try FieldReader.message(raw.pointee.previous_deployment_version))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.previousDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if !self.previousVersion.isEmpty { writer.text(2, self.previousVersion) }
@@ -307,6 +313,7 @@ extension Temporal.SetWorkerDeploymentRampingVersionRequest: ProtobufMessage {
             allowNoPollers: raw.pointee.allow_no_pollers != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.allowNoPollers { writer.varint(10, self.allowNoPollers ? 1 : 0) }
         if !self.buildID.isEmpty { writer.text(8, self.buildID) }
@@ -324,7 +331,7 @@ extension Temporal {
     public struct SetWorkerDeploymentRampingVersionResponse: ComparedByEncoding {
         public var conflictToken: [UInt8]
         public var previousVersion: String
-        public var previousDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var previousDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var previousPercentage: Float
 
         public init(conflictToken: [UInt8] = [], previousVersion: String = "", previousDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil, previousPercentage: Float = 0) {
@@ -357,6 +364,7 @@ extension Temporal.SetWorkerDeploymentRampingVersionResponse: ProtobufMessage {
             previousPercentage: raw.pointee.previous_percentage)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.previousDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if self.previousPercentage != 0 { writer.fixed32(3, self.previousPercentage.bitPattern) }
@@ -369,7 +377,7 @@ extension Temporal {
     public struct SetWorkerDeploymentManagerRequest: ComparedByEncoding {
         public var namespace: String
         public var deploymentName: String
-        public var newManagerIdentity: NewManagerIdentity?
+        public var newManagerIdentity: Optional<NewManagerIdentity>
         public var conflictToken: [UInt8]
         public var identity: String
 
@@ -412,6 +420,7 @@ extension Temporal.SetWorkerDeploymentManagerRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.SetWorkerDeploymentManagerRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(6, self.identity) }
         if !self.conflictToken.isEmpty { writer.bytes(5, self.conflictToken) }
@@ -466,6 +475,7 @@ extension Temporal.SetWorkerDeploymentManagerResponse: ProtobufMessage {
             previousManagerIdentity: try FieldReader.text(raw.pointee.previous_manager_identity, "temporal.api.workflowservice.v1.SetWorkerDeploymentManagerResponse.previous_manager_identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.previousManagerIdentity.isEmpty { writer.text(2, self.previousManagerIdentity) }
         if !self.conflictToken.isEmpty { writer.bytes(1, self.conflictToken) }
@@ -475,7 +485,7 @@ extension Temporal.SetWorkerDeploymentManagerResponse: ProtobufMessage {
 extension Temporal {
     public struct CreateWorkerDeploymentVersionRequest: ComparedByEncoding {
         public var namespace: String
-        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var deploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var identity: String
         public var requestID: String
 
@@ -509,6 +519,7 @@ extension Temporal.CreateWorkerDeploymentVersionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.CreateWorkerDeploymentVersionRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
         if !self.identity.isEmpty { writer.text(3, self.identity) }
@@ -541,6 +552,7 @@ extension Temporal.CreateWorkerDeploymentVersionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -549,7 +561,7 @@ extension Temporal {
     public struct DeleteWorkerDeploymentVersionRequest: ComparedByEncoding {
         public var namespace: String
         public var version: String
-        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var deploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var skipDrainage: Bool
         public var identity: String
 
@@ -585,6 +597,7 @@ extension Temporal.DeleteWorkerDeploymentVersionRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.DeleteWorkerDeploymentVersionRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
         if !self.identity.isEmpty { writer.text(4, self.identity) }
@@ -618,6 +631,7 @@ extension Temporal.DeleteWorkerDeploymentVersionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -626,7 +640,7 @@ extension Temporal {
     public struct UpdateWorkerDeploymentVersionMetadataRequest: ComparedByEncoding {
         public var namespace: String
         public var version: String
-        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var deploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
         public var upsertEntries: [String: [UInt8]]
         public var removeEntries: [String]
         public var identity: String
@@ -665,6 +679,7 @@ extension Temporal.UpdateWorkerDeploymentVersionMetadataRequest: ProtobufMessage
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.UpdateWorkerDeploymentVersionMetadataRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(6, self.identity) }
         if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
@@ -677,7 +692,7 @@ extension Temporal.UpdateWorkerDeploymentVersionMetadataRequest: ProtobufMessage
 
 extension Temporal {
     public struct UpdateWorkerDeploymentVersionMetadataResponse: ComparedByEncoding {
-        public var metadata: Temporal.VersionMetadata?
+        public var metadata: Optional<Temporal.VersionMetadata>
 
         public init(metadata: Temporal.VersionMetadata? = nil) {
             self.metadata = metadata
@@ -703,6 +718,7 @@ extension Temporal.UpdateWorkerDeploymentVersionMetadataResponse: ProtobufMessag
             metadata: try FieldReader.message(raw.pointee.metadata))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.metadata { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -711,9 +727,9 @@ extension Temporal.UpdateWorkerDeploymentVersionMetadataResponse: ProtobufMessag
 extension Temporal {
     public struct UpdateWorkflowExecutionOptionsRequest: ComparedByEncoding {
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var workflowExecutionOptions: Temporal.WorkflowExecutionOptions?
-        public var updateMask: Temporal.FieldMask?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
+        public var workflowExecutionOptions: Optional<Temporal.WorkflowExecutionOptions>
+        public var updateMask: Optional<Temporal.FieldMask>
         public var identity: String
 
         public init(namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, workflowExecutionOptions: Temporal.WorkflowExecutionOptions? = nil, updateMask: Temporal.FieldMask? = nil, identity: String = "") {
@@ -748,6 +764,7 @@ extension Temporal.UpdateWorkflowExecutionOptionsRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.UpdateWorkflowExecutionOptionsRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(5, self.identity) }
         if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -759,8 +776,8 @@ extension Temporal.UpdateWorkflowExecutionOptionsRequest: ProtobufMessage {
 
 extension Temporal {
     public struct UpdateWorkflowExecutionOptionsResponse: ComparedByEncoding {
-        public var workflowExecutionOptions: Temporal.WorkflowExecutionOptions?
-        public var updateTime: Temporal.Timestamp?
+        public var workflowExecutionOptions: Optional<Temporal.WorkflowExecutionOptions>
+        public var updateTime: Optional<Temporal.Timestamp>
 
         public init(workflowExecutionOptions: Temporal.WorkflowExecutionOptions? = nil, updateTime: Temporal.Timestamp? = nil) {
             self.workflowExecutionOptions = workflowExecutionOptions
@@ -788,6 +805,7 @@ extension Temporal.UpdateWorkflowExecutionOptionsResponse: ProtobufMessage {
             updateTime: try FieldReader.message(raw.pointee.update_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.updateTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.workflowExecutionOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }

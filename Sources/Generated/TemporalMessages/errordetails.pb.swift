@@ -40,6 +40,7 @@ extension Temporal.WorkflowExecutionAlreadyStartedFailure: ProtobufMessage {
             firstExecutionRunID: try FieldReader.text(raw.pointee.first_execution_run_id, "temporal.api.errordetails.v1.WorkflowExecutionAlreadyStartedFailure.first_execution_run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.firstExecutionRunID.isEmpty { writer.text(3, self.firstExecutionRunID) }
         if !self.runID.isEmpty { writer.text(2, self.runID) }
@@ -78,6 +79,7 @@ extension Temporal.ActivityExecutionAlreadyStartedFailure: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.errordetails.v1.ActivityExecutionAlreadyStartedFailure.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(2, self.runID) }
         if !self.startRequestID.isEmpty { writer.text(1, self.startRequestID) }
@@ -112,6 +114,7 @@ extension Temporal.QueryFailedFailure: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(1, self.failure) }
     }
@@ -145,6 +148,7 @@ extension Temporal.NamespaceNotFoundFailure: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.errordetails.v1.NamespaceNotFoundFailure.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
@@ -181,6 +185,7 @@ extension Temporal.NamespaceInvalidStateFailure: ProtobufMessage {
             state: Temporal.NamespaceState(rawValue: Int32(truncatingIfNeeded: raw.pointee.state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.state.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.state.rawValue)) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -215,6 +220,7 @@ extension Temporal.MultiOperationExecutionFailure: ProtobufMessage {
             statuses: try FieldReader.list(raw.pointee.n_statuses, raw.pointee.statuses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.errordetails.v1.MultiOperationExecutionFailure.statuses") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.statuses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -245,6 +251,7 @@ extension Temporal.MultiOperationExecutionFailure.OperationStatus: ProtobufMappe
             details: try FieldReader.list(raw.pointee.n_details, raw.pointee.details) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.errordetails.v1.MultiOperationExecutionFailure.OperationStatus.details") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.details.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
         if !self.message.isEmpty { writer.text(2, self.message) }
@@ -283,6 +290,7 @@ extension Temporal.ResourceExhaustedFailure: ProtobufMessage {
             scope: Temporal.ResourceExhaustedScope(rawValue: Int32(truncatingIfNeeded: raw.pointee.scope.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.scope.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.scope.rawValue)) }
         if self.cause.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.cause.rawValue)) }

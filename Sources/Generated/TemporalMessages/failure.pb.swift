@@ -14,7 +14,7 @@ extension Temporal {
         public var stackTrace: String
         public var cause: [UInt8]
         public var encodedAttributes: [UInt8]
-        public var failureInfo: FailureInfo?
+        public var failureInfo: Optional<FailureInfo>
 
         public init(message: String = "", source: String = "", stackTrace: String = "", cause: [UInt8] = [], encodedAttributes: [UInt8] = [], failureInfo: FailureInfo? = nil) {
             self.message = message
@@ -63,6 +63,7 @@ extension Temporal.Failure: ProtobufMessage {
             failureInfo: try FailureInfo.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.encodedAttributes.isEmpty { writer.bytes(20, self.encodedAttributes) }
         switch self.failureInfo {
@@ -104,7 +105,7 @@ extension Temporal {
         public var type: String
         public var nonRetryable: Bool
         public var details: [UInt8]
-        public var nextRetryDelay: Temporal.Duration?
+        public var nextRetryDelay: Optional<Temporal.Duration>
         /// 1: benign, as when an activity polls by failing.
         public var category: Int32
 
@@ -140,6 +141,7 @@ extension Temporal.ApplicationFailureInfo: ProtobufMessage {
             category: raw.pointee.category)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.category != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.category)) }
         if let value = self.nextRetryDelay { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -180,6 +182,7 @@ extension Temporal.TimeoutFailureInfo: ProtobufMessage {
             lastHeartbeatDetails: FieldReader.bytes(raw.pointee.last_heartbeat_details))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.lastHeartbeatDetails.isEmpty { writer.bytes(2, self.lastHeartbeatDetails) }
         if self.timeoutType.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.timeoutType.rawValue)) }
@@ -214,6 +217,7 @@ extension Temporal.ServerFailureInfo: ProtobufMessage {
             nonRetryable: raw.pointee.non_retryable != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.nonRetryable { writer.varint(1, self.nonRetryable ? 1 : 0) }
     }
@@ -262,6 +266,7 @@ extension Temporal.NexusOperationFailureInfo: ProtobufMessage {
             operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.failure.v1.NexusOperationFailureInfo.operation_token"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.operationToken.isEmpty { writer.text(6, self.operationToken) }
         if !self.operationID.isEmpty { writer.text(5, self.operationID) }
@@ -303,6 +308,7 @@ extension Temporal.NexusHandlerFailureInfo: ProtobufMessage {
             retryBehavior: Temporal.NexusHandlerErrorRetryBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_behavior.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.retryBehavior.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.retryBehavior.rawValue)) }
         if !self.type.isEmpty { writer.text(1, self.type) }

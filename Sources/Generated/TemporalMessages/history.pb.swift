@@ -9,14 +9,14 @@ import RaftoralProtobuf
 extension Temporal {
     public struct HistoryEvent: ComparedByEncoding {
         public var eventID: Int64
-        public var eventTime: Temporal.Timestamp?
+        public var eventTime: Optional<Temporal.Timestamp>
         public var eventType: Temporal.EventType
         public var taskID: Int64
         public var workerMayIgnore: Bool
         public var userMetadata: [UInt8]
         public var links: [[UInt8]]
         public var principal: [UInt8]
-        public var attributes: Attributes?
+        public var attributes: Optional<Attributes>
 
         public init(eventID: Int64 = 0, eventTime: Temporal.Timestamp? = nil, eventType: Temporal.EventType = .unspecified, taskID: Int64 = 0, workerMayIgnore: Bool = false, userMetadata: [UInt8] = [], links: [[UInt8]] = [], principal: [UInt8] = [], attributes: Attributes? = nil) {
             self.eventID = eventID
@@ -119,6 +119,7 @@ extension Temporal.HistoryEvent: ProtobufMessage {
             attributes: try Attributes.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.principal.isEmpty { writer.bytes(303, self.principal) }
         for element in self.links.reversed() { writer.bytes(302, element) }
@@ -257,15 +258,15 @@ extension Temporal.HistoryEvent.Attributes {
 extension Temporal {
     public struct WorkflowExecutionStartedEventAttributes: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
-            @usableFromInline var workflowType: Temporal.WorkflowType?
+            @usableFromInline var workflowType: Optional<Temporal.WorkflowType>
             @usableFromInline var parentWorkflowNamespace: String
-            @usableFromInline var parentWorkflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var parentWorkflowExecution: Optional<Temporal.WorkflowExecution>
             @usableFromInline var parentInitiatedEventID: Int64
-            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var taskQueue: Optional<Temporal.TaskQueue>
             @usableFromInline var input: [UInt8]
-            @usableFromInline var workflowExecutionTimeout: Temporal.Duration?
-            @usableFromInline var workflowRunTimeout: Temporal.Duration?
-            @usableFromInline var workflowTaskTimeout: Temporal.Duration?
+            @usableFromInline var workflowExecutionTimeout: Optional<Temporal.Duration>
+            @usableFromInline var workflowRunTimeout: Optional<Temporal.Duration>
+            @usableFromInline var workflowTaskTimeout: Optional<Temporal.Duration>
             @usableFromInline var continuedExecutionRunID: String
             @usableFromInline var initiator: Temporal.ContinueAsNewInitiator
             @usableFromInline var continuedFailure: [UInt8]
@@ -273,17 +274,17 @@ extension Temporal {
             @usableFromInline var originalExecutionRunID: String
             @usableFromInline var identity: String
             @usableFromInline var firstExecutionRunID: String
-            @usableFromInline var retryPolicy: Temporal.RetryPolicy?
+            @usableFromInline var retryPolicy: Optional<Temporal.RetryPolicy>
             @usableFromInline var attempt: Int32
-            @usableFromInline var workflowExecutionExpirationTime: Temporal.Timestamp?
+            @usableFromInline var workflowExecutionExpirationTime: Optional<Temporal.Timestamp>
             @usableFromInline var cronSchedule: String
-            @usableFromInline var firstWorkflowTaskBackoff: Temporal.Duration?
+            @usableFromInline var firstWorkflowTaskBackoff: Optional<Temporal.Duration>
             @usableFromInline var memo: [UInt8]
             @usableFromInline var searchAttributes: [UInt8]
             @usableFromInline var header: [UInt8]
             @usableFromInline var parentWorkflowNamespaceID: String
             @usableFromInline var workflowID: String
-            @usableFromInline var rootWorkflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var rootWorkflowExecution: Optional<Temporal.WorkflowExecution>
             @usableFromInline var priority: [UInt8]
             @usableFromInline var completionCallbacks: [Temporal.Callback]
             @usableFromInline var propagatedNexusSerializationContext: [UInt8]
@@ -527,6 +528,7 @@ extension Temporal.WorkflowExecutionStartedEventAttributes: ProtobufMessage {
             inheritedAutoUpgradeInfo: FieldReader.bytes(raw.pointee.inherited_auto_upgrade_info))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(44, self.propagatedNexusSerializationContext) }
         if !self.inheritedAutoUpgradeInfo.isEmpty { writer.bytes(39, self.inheritedAutoUpgradeInfo) }
@@ -599,6 +601,7 @@ extension Temporal.WorkflowExecutionCompletedEventAttributes: ProtobufMessage {
             newExecutionRunID: try FieldReader.text(raw.pointee.new_execution_run_id, "temporal.api.history.v1.WorkflowExecutionCompletedEventAttributes.new_execution_run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.newExecutionRunID.isEmpty { writer.text(3, self.newExecutionRunID) }
         if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
@@ -643,6 +646,7 @@ extension Temporal.WorkflowExecutionFailedEventAttributes: ProtobufMessage {
             newExecutionRunID: try FieldReader.text(raw.pointee.new_execution_run_id, "temporal.api.history.v1.WorkflowExecutionFailedEventAttributes.new_execution_run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.newExecutionRunID.isEmpty { writer.text(4, self.newExecutionRunID) }
         if self.workflowTaskCompletedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
@@ -682,6 +686,7 @@ extension Temporal.WorkflowExecutionTimedOutEventAttributes: ProtobufMessage {
             newExecutionRunID: try FieldReader.text(raw.pointee.new_execution_run_id, "temporal.api.history.v1.WorkflowExecutionTimedOutEventAttributes.new_execution_run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.newExecutionRunID.isEmpty { writer.text(2, self.newExecutionRunID) }
         if self.retryState.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
@@ -691,13 +696,13 @@ extension Temporal.WorkflowExecutionTimedOutEventAttributes: ProtobufMessage {
 extension Temporal {
     public struct WorkflowExecutionContinuedAsNewEventAttributes: ComparedByEncoding {
         public var newExecutionRunID: String
-        public var workflowType: Temporal.WorkflowType?
-        public var taskQueue: Temporal.TaskQueue?
+        public var workflowType: Optional<Temporal.WorkflowType>
+        public var taskQueue: Optional<Temporal.TaskQueue>
         public var input: [UInt8]
-        public var workflowRunTimeout: Temporal.Duration?
-        public var workflowTaskTimeout: Temporal.Duration?
+        public var workflowRunTimeout: Optional<Temporal.Duration>
+        public var workflowTaskTimeout: Optional<Temporal.Duration>
         public var workflowTaskCompletedEventID: Int64
-        public var backoffStartInterval: Temporal.Duration?
+        public var backoffStartInterval: Optional<Temporal.Duration>
         public var initiator: Temporal.ContinueAsNewInitiator
         public var header: [UInt8]
         public var memo: [UInt8]
@@ -755,6 +760,7 @@ extension Temporal.WorkflowExecutionContinuedAsNewEventAttributes: ProtobufMessa
             initialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.initial_versioning_behavior.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.initialVersioningBehavior.rawValue != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.initialVersioningBehavior.rawValue)) }
         if self.inheritBuildID { writer.varint(15, self.inheritBuildID ? 1 : 0) }
@@ -775,8 +781,8 @@ extension Temporal.WorkflowExecutionContinuedAsNewEventAttributes: ProtobufMessa
 
 extension Temporal {
     public struct WorkflowTaskScheduledEventAttributes: ComparedByEncoding {
-        public var taskQueue: Temporal.TaskQueue?
-        public var startToCloseTimeout: Temporal.Duration?
+        public var taskQueue: Optional<Temporal.TaskQueue>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
         public var attempt: Int32
 
         public init(taskQueue: Temporal.TaskQueue? = nil, startToCloseTimeout: Temporal.Duration? = nil, attempt: Int32 = 0) {
@@ -807,6 +813,7 @@ extension Temporal.WorkflowTaskScheduledEventAttributes: ProtobufMessage {
             attempt: raw.pointee.attempt)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.attempt != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.attempt)) }
         if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -860,6 +867,7 @@ extension Temporal.WorkflowTaskStartedEventAttributes: ProtobufMessage {
             suggestContinueAsNewReasons: try FieldReader.list(raw.pointee.n_suggest_continue_as_new_reasons, raw.pointee.suggest_continue_as_new_reasons) { (element) throws(DecodingFailure) in Temporal.SuggestContinueAsNewReason(rawValue: Int32(truncatingIfNeeded: element.rawValue)) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.targetWorkerDeploymentVersionChanged { writer.varint(9, self.targetWorkerDeploymentVersionChanged ? 1 : 0) }
         if !self.suggestContinueAsNewReasons.isEmpty { let mark = writer.count; for element in self.suggestContinueAsNewReasons.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(8, since: mark) }
@@ -878,7 +886,7 @@ extension Temporal {
             @usableFromInline var startedEventID: Int64
             @usableFromInline var identity: String
             @usableFromInline var binaryChecksum: String
-            @usableFromInline var workerVersion: Temporal.WorkerVersionStamp?
+            @usableFromInline var workerVersion: Optional<Temporal.WorkerVersionStamp>
             @usableFromInline var sdkMetadata: [UInt8]
             @usableFromInline var meteringMetadata: [UInt8]
             @usableFromInline var versioningBehavior: Temporal.VersioningBehavior
@@ -976,6 +984,7 @@ extension Temporal.WorkflowTaskCompletedEventAttributes: ProtobufMessage {
             deploymentVersion: FieldReader.bytes(raw.pointee.deployment_version))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.meteringMetadata.isEmpty { writer.bytes(13, self.meteringMetadata) }
         if !self.deploymentVersion.isEmpty { writer.bytes(11, self.deploymentVersion) }
@@ -1024,6 +1033,7 @@ extension Temporal.WorkflowTaskTimedOutEventAttributes: ProtobufMessage {
             timeoutType: Temporal.TimeoutType(rawValue: Int32(truncatingIfNeeded: raw.pointee.timeout_type.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.timeoutType.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.timeoutType.rawValue)) }
         if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
@@ -1077,6 +1087,7 @@ extension Temporal.WorkflowTaskFailedEventAttributes: ProtobufMessage {
             newRunID: try FieldReader.text(raw.pointee.new_run_id, "temporal.api.history.v1.WorkflowTaskFailedEventAttributes.new_run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.newRunID.isEmpty { writer.text(7, self.newRunID) }
         if !self.baseRunID.isEmpty { writer.text(6, self.baseRunID) }
@@ -1092,16 +1103,16 @@ extension Temporal {
     public struct ActivityTaskScheduledEventAttributes: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var activityID: String
-            @usableFromInline var activityType: Temporal.ActivityType?
-            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var activityType: Optional<Temporal.ActivityType>
+            @usableFromInline var taskQueue: Optional<Temporal.TaskQueue>
             @usableFromInline var header: [UInt8]
             @usableFromInline var input: [UInt8]
-            @usableFromInline var scheduleToCloseTimeout: Temporal.Duration?
-            @usableFromInline var scheduleToStartTimeout: Temporal.Duration?
-            @usableFromInline var startToCloseTimeout: Temporal.Duration?
-            @usableFromInline var heartbeatTimeout: Temporal.Duration?
+            @usableFromInline var scheduleToCloseTimeout: Optional<Temporal.Duration>
+            @usableFromInline var scheduleToStartTimeout: Optional<Temporal.Duration>
+            @usableFromInline var startToCloseTimeout: Optional<Temporal.Duration>
+            @usableFromInline var heartbeatTimeout: Optional<Temporal.Duration>
             @usableFromInline var workflowTaskCompletedEventID: Int64
-            @usableFromInline var retryPolicy: Temporal.RetryPolicy?
+            @usableFromInline var retryPolicy: Optional<Temporal.RetryPolicy>
             @usableFromInline var useWorkflowBuildID: Bool
             @usableFromInline var priority: [UInt8]
             init(activityID: String, activityType: Temporal.ActivityType?, taskQueue: Temporal.TaskQueue?, header: [UInt8], input: [UInt8], scheduleToCloseTimeout: Temporal.Duration?, scheduleToStartTimeout: Temporal.Duration?, startToCloseTimeout: Temporal.Duration?, heartbeatTimeout: Temporal.Duration?, workflowTaskCompletedEventID: Int64, retryPolicy: Temporal.RetryPolicy?, useWorkflowBuildID: Bool, priority: [UInt8]) {
@@ -1214,6 +1225,7 @@ extension Temporal.ActivityTaskScheduledEventAttributes: ProtobufMessage {
             priority: FieldReader.bytes(raw.pointee.priority))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.priority.isEmpty { writer.bytes(14, self.priority) }
         if self.useWorkflowBuildID { writer.varint(13, self.useWorkflowBuildID ? 1 : 0) }
@@ -1271,6 +1283,7 @@ extension Temporal.ActivityTaskStartedEventAttributes: ProtobufMessage {
             lastFailure: FieldReader.bytes(raw.pointee.last_failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.lastFailure.isEmpty { writer.bytes(5, self.lastFailure) }
         if self.attempt != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.attempt)) }
@@ -1317,6 +1330,7 @@ extension Temporal.ActivityTaskCompletedEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.ActivityTaskCompletedEventAttributes.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(4, self.identity) }
         if self.startedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.startedEventID)) }
@@ -1365,6 +1379,7 @@ extension Temporal.ActivityTaskFailedEventAttributes: ProtobufMessage {
             retryState: Temporal.RetryState(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.retryState.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
         if !self.identity.isEmpty { writer.text(4, self.identity) }
@@ -1411,6 +1426,7 @@ extension Temporal.ActivityTaskTimedOutEventAttributes: ProtobufMessage {
             retryState: Temporal.RetryState(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_state.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.retryState.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
         if self.startedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.startedEventID)) }
@@ -1450,6 +1466,7 @@ extension Temporal.ActivityTaskCancelRequestedEventAttributes: ProtobufMessage {
             workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
         if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
@@ -1496,6 +1513,7 @@ extension Temporal.ActivityTaskCanceledEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.ActivityTaskCanceledEventAttributes.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(5, self.identity) }
         if self.startedEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.startedEventID)) }
@@ -1508,7 +1526,7 @@ extension Temporal.ActivityTaskCanceledEventAttributes: ProtobufMessage {
 extension Temporal {
     public struct TimerStartedEventAttributes: ComparedByEncoding {
         public var timerID: String
-        public var startToFireTimeout: Temporal.Duration?
+        public var startToFireTimeout: Optional<Temporal.Duration>
         public var workflowTaskCompletedEventID: Int64
 
         public init(timerID: String = "", startToFireTimeout: Temporal.Duration? = nil, workflowTaskCompletedEventID: Int64 = 0) {
@@ -1539,6 +1557,7 @@ extension Temporal.TimerStartedEventAttributes: ProtobufMessage {
             workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.workflowTaskCompletedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
         if let value = self.startToFireTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -1577,6 +1596,7 @@ extension Temporal.TimerFiredEventAttributes: ProtobufMessage {
             startedEventID: raw.pointee.started_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.startedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.startedEventID)) }
         if !self.timerID.isEmpty { writer.text(1, self.timerID) }
@@ -1620,6 +1640,7 @@ extension Temporal.TimerCanceledEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.TimerCanceledEventAttributes.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(4, self.identity) }
         if self.workflowTaskCompletedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
@@ -1668,6 +1689,7 @@ extension Temporal.MarkerRecordedEventAttributes: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(5, self.failure) }
         if !self.header.isEmpty { writer.bytes(4, self.header) }
@@ -1683,7 +1705,7 @@ extension Temporal {
         public var input: [UInt8]
         public var identity: String
         public var header: [UInt8]
-        public var externalWorkflowExecution: Temporal.WorkflowExecution?
+        public var externalWorkflowExecution: Optional<Temporal.WorkflowExecution>
         public var requestID: String
 
         public init(signalName: String = "", input: [UInt8] = [], identity: String = "", header: [UInt8] = [], externalWorkflowExecution: Temporal.WorkflowExecution? = nil, requestID: String = "") {
@@ -1720,6 +1742,7 @@ extension Temporal.WorkflowExecutionSignaledEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowExecutionSignaledEventAttributes.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(7, self.requestID) }
         if let value = self.externalWorkflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
@@ -1764,6 +1787,7 @@ extension Temporal.WorkflowExecutionPausedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowExecutionPausedEventAttributes.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
         if !self.reason.isEmpty { writer.text(2, self.reason) }
@@ -1805,6 +1829,7 @@ extension Temporal.WorkflowExecutionUnpausedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.WorkflowExecutionUnpausedEventAttributes.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
         if !self.reason.isEmpty { writer.text(2, self.reason) }
@@ -1846,6 +1871,7 @@ extension Temporal.WorkflowExecutionTerminatedEventAttributes: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.WorkflowExecutionTerminatedEventAttributes.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(3, self.identity) }
         if !self.details.isEmpty { writer.bytes(2, self.details) }
@@ -1857,7 +1883,7 @@ extension Temporal {
     public struct WorkflowExecutionCancelRequestedEventAttributes: ComparedByEncoding {
         public var cause: String
         public var externalInitiatedEventID: Int64
-        public var externalWorkflowExecution: Temporal.WorkflowExecution?
+        public var externalWorkflowExecution: Optional<Temporal.WorkflowExecution>
         public var identity: String
 
         public init(cause: String = "", externalInitiatedEventID: Int64 = 0, externalWorkflowExecution: Temporal.WorkflowExecution? = nil, identity: String = "") {
@@ -1890,6 +1916,7 @@ extension Temporal.WorkflowExecutionCancelRequestedEventAttributes: ProtobufMess
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.history.v1.WorkflowExecutionCancelRequestedEventAttributes.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(4, self.identity) }
         if let value = self.externalWorkflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -1929,6 +1956,7 @@ extension Temporal.WorkflowExecutionCanceledEventAttributes: ProtobufMessage {
             details: FieldReader.bytes(raw.pointee.details))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.details.isEmpty { writer.bytes(2, self.details) }
         if self.workflowTaskCompletedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
@@ -1938,7 +1966,7 @@ extension Temporal.WorkflowExecutionCanceledEventAttributes: ProtobufMessage {
 extension Temporal {
     public struct UpsertWorkflowSearchAttributesEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
 
         public init(workflowTaskCompletedEventID: Int64 = 0, searchAttributes: Temporal.SearchAttributes? = nil) {
             self.workflowTaskCompletedEventID = workflowTaskCompletedEventID
@@ -1966,6 +1994,7 @@ extension Temporal.UpsertWorkflowSearchAttributesEventAttributes: ProtobufMessag
             searchAttributes: try FieldReader.message(raw.pointee.search_attributes))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.searchAttributes { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if self.workflowTaskCompletedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
@@ -1975,7 +2004,7 @@ extension Temporal.UpsertWorkflowSearchAttributesEventAttributes: ProtobufMessag
 extension Temporal {
     public struct WorkflowPropertiesModifiedEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
-        public var upsertedMemo: Temporal.Memo?
+        public var upsertedMemo: Optional<Temporal.Memo>
 
         public init(workflowTaskCompletedEventID: Int64 = 0, upsertedMemo: Temporal.Memo? = nil) {
             self.workflowTaskCompletedEventID = workflowTaskCompletedEventID
@@ -2003,6 +2032,7 @@ extension Temporal.WorkflowPropertiesModifiedEventAttributes: ProtobufMessage {
             upsertedMemo: try FieldReader.message(raw.pointee.upserted_memo))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.upsertedMemo { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if self.workflowTaskCompletedEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
@@ -2013,21 +2043,21 @@ extension Temporal {
     public struct StartChildWorkflowExecutionInitiatedEventAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
-        public var workflowType: Temporal.WorkflowType?
-        public var taskQueue: Temporal.TaskQueue?
+        public var workflowType: Optional<Temporal.WorkflowType>
+        public var taskQueue: Optional<Temporal.TaskQueue>
         public var input: [UInt8]
-        public var workflowExecutionTimeout: Temporal.Duration?
-        public var workflowRunTimeout: Temporal.Duration?
-        public var workflowTaskTimeout: Temporal.Duration?
+        public var workflowExecutionTimeout: Optional<Temporal.Duration>
+        public var workflowRunTimeout: Optional<Temporal.Duration>
+        public var workflowTaskTimeout: Optional<Temporal.Duration>
         public var parentClosePolicy: Temporal.ParentClosePolicy
         public var control: String
         public var workflowTaskCompletedEventID: Int64
         public var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
-        public var retryPolicy: Temporal.RetryPolicy?
+        public var retryPolicy: Optional<Temporal.RetryPolicy>
         public var cronSchedule: String
         public var header: [UInt8]
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var memo: Optional<Temporal.Memo>
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var namespaceID: String
         public var inheritBuildID: Bool
         public var priority: [UInt8]
@@ -2097,6 +2127,7 @@ extension Temporal.StartChildWorkflowExecutionInitiatedEventAttributes: Protobuf
             versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.versioningOverride.isEmpty { writer.bytes(24, self.versioningOverride) }
         if !self.priority.isEmpty { writer.bytes(20, self.priority) }
@@ -2126,7 +2157,7 @@ extension Temporal {
     public struct StartChildWorkflowExecutionFailedEventAttributes: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
-        public var workflowType: Temporal.WorkflowType?
+        public var workflowType: Optional<Temporal.WorkflowType>
         public var cause: Temporal.StartChildWorkflowExecutionFailedCause
         public var control: String
         public var initiatedEventID: Int64
@@ -2171,6 +2202,7 @@ extension Temporal.StartChildWorkflowExecutionFailedEventAttributes: ProtobufMes
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.StartChildWorkflowExecutionFailedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(8, self.namespaceID) }
         if self.workflowTaskCompletedEventID != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
@@ -2187,8 +2219,8 @@ extension Temporal {
     public struct ChildWorkflowExecutionStartedEventAttributes: ComparedByEncoding {
         public var namespace: String
         public var initiatedEventID: Int64
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var workflowType: Temporal.WorkflowType?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
+        public var workflowType: Optional<Temporal.WorkflowType>
         public var header: [UInt8]
         public var namespaceID: String
 
@@ -2226,6 +2258,7 @@ extension Temporal.ChildWorkflowExecutionStartedEventAttributes: ProtobufMessage
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionStartedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(6, self.namespaceID) }
         if !self.header.isEmpty { writer.bytes(5, self.header) }
@@ -2240,8 +2273,8 @@ extension Temporal {
     public struct ChildWorkflowExecutionCompletedEventAttributes: ComparedByEncoding {
         public var result: [UInt8]
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var workflowType: Temporal.WorkflowType?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
+        public var workflowType: Optional<Temporal.WorkflowType>
         public var initiatedEventID: Int64
         public var startedEventID: Int64
         public var namespaceID: String
@@ -2282,6 +2315,7 @@ extension Temporal.ChildWorkflowExecutionCompletedEventAttributes: ProtobufMessa
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionCompletedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
         if self.startedEventID != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.startedEventID)) }
@@ -2297,8 +2331,8 @@ extension Temporal {
     public struct ChildWorkflowExecutionFailedEventAttributes: ComparedByEncoding {
         public var failure: [UInt8]
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var workflowType: Temporal.WorkflowType?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
+        public var workflowType: Optional<Temporal.WorkflowType>
         public var initiatedEventID: Int64
         public var startedEventID: Int64
         public var retryState: Temporal.RetryState
@@ -2342,6 +2376,7 @@ extension Temporal.ChildWorkflowExecutionFailedEventAttributes: ProtobufMessage 
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionFailedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(8, self.namespaceID) }
         if self.retryState.rawValue != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
@@ -2358,8 +2393,8 @@ extension Temporal {
     public struct ChildWorkflowExecutionCanceledEventAttributes: ComparedByEncoding {
         public var details: [UInt8]
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var workflowType: Temporal.WorkflowType?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
+        public var workflowType: Optional<Temporal.WorkflowType>
         public var initiatedEventID: Int64
         public var startedEventID: Int64
         public var namespaceID: String
@@ -2400,6 +2435,7 @@ extension Temporal.ChildWorkflowExecutionCanceledEventAttributes: ProtobufMessag
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionCanceledEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
         if self.startedEventID != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.startedEventID)) }
@@ -2414,8 +2450,8 @@ extension Temporal.ChildWorkflowExecutionCanceledEventAttributes: ProtobufMessag
 extension Temporal {
     public struct ChildWorkflowExecutionTimedOutEventAttributes: ComparedByEncoding {
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var workflowType: Temporal.WorkflowType?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
+        public var workflowType: Optional<Temporal.WorkflowType>
         public var initiatedEventID: Int64
         public var startedEventID: Int64
         public var retryState: Temporal.RetryState
@@ -2457,6 +2493,7 @@ extension Temporal.ChildWorkflowExecutionTimedOutEventAttributes: ProtobufMessag
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionTimedOutEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
         if self.retryState.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.retryState.rawValue)) }
@@ -2471,8 +2508,8 @@ extension Temporal.ChildWorkflowExecutionTimedOutEventAttributes: ProtobufMessag
 extension Temporal {
     public struct ChildWorkflowExecutionTerminatedEventAttributes: ComparedByEncoding {
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var workflowType: Temporal.WorkflowType?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
+        public var workflowType: Optional<Temporal.WorkflowType>
         public var initiatedEventID: Int64
         public var startedEventID: Int64
         public var namespaceID: String
@@ -2511,6 +2548,7 @@ extension Temporal.ChildWorkflowExecutionTerminatedEventAttributes: ProtobufMess
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ChildWorkflowExecutionTerminatedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(6, self.namespaceID) }
         if self.startedEventID != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.startedEventID)) }
@@ -2525,7 +2563,7 @@ extension Temporal {
     public struct SignalExternalWorkflowExecutionInitiatedEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var signalName: String
         public var input: [UInt8]
         public var control: String
@@ -2573,6 +2611,7 @@ extension Temporal.SignalExternalWorkflowExecutionInitiatedEventAttributes: Prot
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.SignalExternalWorkflowExecutionInitiatedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(9, self.namespaceID) }
         if !self.header.isEmpty { writer.bytes(8, self.header) }
@@ -2591,7 +2630,7 @@ extension Temporal {
         public var cause: Temporal.SignalExternalWorkflowExecutionFailedCause
         public var workflowTaskCompletedEventID: Int64
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var initiatedEventID: Int64
         public var control: String
         public var namespaceID: String
@@ -2632,6 +2671,7 @@ extension Temporal.SignalExternalWorkflowExecutionFailedEventAttributes: Protobu
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.SignalExternalWorkflowExecutionFailedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
         if !self.control.isEmpty { writer.text(6, self.control) }
@@ -2647,7 +2687,7 @@ extension Temporal {
     public struct ExternalWorkflowExecutionSignaledEventAttributes: ComparedByEncoding {
         public var initiatedEventID: Int64
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var control: String
         public var namespaceID: String
 
@@ -2683,6 +2723,7 @@ extension Temporal.ExternalWorkflowExecutionSignaledEventAttributes: ProtobufMes
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ExternalWorkflowExecutionSignaledEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(5, self.namespaceID) }
         if !self.control.isEmpty { writer.text(4, self.control) }
@@ -2696,7 +2737,7 @@ extension Temporal {
     public struct RequestCancelExternalWorkflowExecutionInitiatedEventAttributes: ComparedByEncoding {
         public var workflowTaskCompletedEventID: Int64
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var control: String
         public var childWorkflowOnly: Bool
         public var reason: String
@@ -2738,6 +2779,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionInitiatedEventAttribute
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.RequestCancelExternalWorkflowExecutionInitiatedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
         if !self.reason.isEmpty { writer.text(6, self.reason) }
@@ -2754,7 +2796,7 @@ extension Temporal {
         public var cause: Temporal.CancelExternalWorkflowExecutionFailedCause
         public var workflowTaskCompletedEventID: Int64
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var initiatedEventID: Int64
         public var control: String
         public var namespaceID: String
@@ -2795,6 +2837,7 @@ extension Temporal.RequestCancelExternalWorkflowExecutionFailedEventAttributes: 
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.RequestCancelExternalWorkflowExecutionFailedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(7, self.namespaceID) }
         if !self.control.isEmpty { writer.text(6, self.control) }
@@ -2810,7 +2853,7 @@ extension Temporal {
     public struct ExternalWorkflowExecutionCancelRequestedEventAttributes: ComparedByEncoding {
         public var initiatedEventID: Int64
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var namespaceID: String
 
         public init(initiatedEventID: Int64 = 0, namespace: String = "", workflowExecution: Temporal.WorkflowExecution? = nil, namespaceID: String = "") {
@@ -2843,6 +2886,7 @@ extension Temporal.ExternalWorkflowExecutionCancelRequestedEventAttributes: Prot
             namespaceID: try FieldReader.text(raw.pointee.namespace_id, "temporal.api.history.v1.ExternalWorkflowExecutionCancelRequestedEventAttributes.namespace_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespaceID.isEmpty { writer.text(4, self.namespaceID) }
         if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -2857,7 +2901,7 @@ extension Temporal {
         public var versioningOverride: [UInt8]
         public var unsetVersioningOverride: Bool
         public var identity: String
-        public var priority: [UInt8]?
+        public var priority: Optional<[UInt8]>
         public var attachedCompletionCallbacks: [Temporal.Callback]
 
         public init(attachedRequestID: String = "", versioningOverride: [UInt8] = [], unsetVersioningOverride: Bool = false, identity: String = "", priority: [UInt8]? = nil, attachedCompletionCallbacks: [Temporal.Callback] = []) {
@@ -2894,6 +2938,7 @@ extension Temporal.WorkflowExecutionOptionsUpdatedEventAttributes: ProtobufMessa
             attachedCompletionCallbacks: try FieldReader.list(raw.pointee.n_attached_completion_callbacks, raw.pointee.attached_completion_callbacks) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.history.v1.WorkflowExecutionOptionsUpdatedEventAttributes.attached_completion_callbacks") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.priority { writer.bytes(6, value) }
         if !self.identity.isEmpty { writer.text(5, self.identity) }
@@ -2910,13 +2955,13 @@ extension Temporal {
         public var service: String
         public var operation: String
         public var input: [UInt8]
-        public var scheduleToCloseTimeout: Temporal.Duration?
+        public var scheduleToCloseTimeout: Optional<Temporal.Duration>
         public var nexusHeader: [String: String]
         public var workflowTaskCompletedEventID: Int64
         public var requestID: String
         public var endpointID: String
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
 
         public init(endpoint: String = "", service: String = "", operation: String = "", input: [UInt8] = [], scheduleToCloseTimeout: Temporal.Duration? = nil, nexusHeader: [String: String] = [:], workflowTaskCompletedEventID: Int64 = 0, requestID: String = "", endpointID: String = "", scheduleToStartTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil) {
             self.endpoint = endpoint
@@ -2962,6 +3007,7 @@ extension Temporal.NexusOperationScheduledEventAttributes: ProtobufMessage {
             startToCloseTimeout: try FieldReader.message(raw.pointee.start_to_close_timeout))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.startToCloseTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
         if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(10, since: mark) } }
@@ -3014,6 +3060,7 @@ extension Temporal.NexusOperationStartedEventAttributes: ProtobufMessage {
             operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.history.v1.NexusOperationStartedEventAttributes.operation_token"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.operationToken.isEmpty { writer.text(5, self.operationToken) }
         if !self.requestID.isEmpty { writer.text(4, self.requestID) }
@@ -3056,6 +3103,7 @@ extension Temporal.NexusOperationCompletedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationCompletedEventAttributes.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
         if !self.result.isEmpty { writer.bytes(2, self.result) }
@@ -3097,6 +3145,7 @@ extension Temporal.NexusOperationFailedEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationFailedEventAttributes.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
         if !self.failure.isEmpty { writer.bytes(2, self.failure) }
@@ -3138,6 +3187,7 @@ extension Temporal.NexusOperationCanceledEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationCanceledEventAttributes.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
         if !self.failure.isEmpty { writer.bytes(2, self.failure) }
@@ -3179,6 +3229,7 @@ extension Temporal.NexusOperationTimedOutEventAttributes: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.history.v1.NexusOperationTimedOutEventAttributes.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(3, self.requestID) }
         if !self.failure.isEmpty { writer.bytes(2, self.failure) }
@@ -3217,6 +3268,7 @@ extension Temporal.NexusOperationCancelRequestedEventAttributes: ProtobufMessage
             workflowTaskCompletedEventID: raw.pointee.workflow_task_completed_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
         if self.scheduledEventID != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
@@ -3257,6 +3309,7 @@ extension Temporal.NexusOperationCancelRequestCompletedEventAttributes: Protobuf
             scheduledEventID: raw.pointee.scheduled_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.scheduledEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
         if self.workflowTaskCompletedEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.workflowTaskCompletedEventID)) }
@@ -3301,6 +3354,7 @@ extension Temporal.NexusOperationCancelRequestFailedEventAttributes: ProtobufMes
             scheduledEventID: raw.pointee.scheduled_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.scheduledEventID != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.scheduledEventID)) }
         if !self.failure.isEmpty { writer.bytes(3, self.failure) }
@@ -3340,6 +3394,7 @@ extension Temporal.WorkflowExecutionUpdateAdmittedEventAttributes: ProtobufMessa
             origin: Temporal.UpdateAdmittedEventOrigin(rawValue: Int32(truncatingIfNeeded: raw.pointee.origin.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.origin.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.origin.rawValue)) }
         if !self.request.isEmpty { writer.bytes(1, self.request) }
@@ -3383,6 +3438,7 @@ extension Temporal.WorkflowExecutionUpdateAcceptedEventAttributes: ProtobufMessa
             acceptedRequest: FieldReader.bytes(raw.pointee.accepted_request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.acceptedRequest.isEmpty { writer.bytes(4, self.acceptedRequest) }
         if self.acceptedRequestSequencingEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.acceptedRequestSequencingEventID)) }
@@ -3393,7 +3449,7 @@ extension Temporal.WorkflowExecutionUpdateAcceptedEventAttributes: ProtobufMessa
 
 extension Temporal {
     public struct WorkflowExecutionUpdateCompletedEventAttributes: ComparedByEncoding {
-        public var meta: Temporal.Meta?
+        public var meta: Optional<Temporal.Meta>
         public var outcome: [UInt8]
         public var acceptedEventID: Int64
 
@@ -3425,6 +3481,7 @@ extension Temporal.WorkflowExecutionUpdateCompletedEventAttributes: ProtobufMess
             acceptedEventID: raw.pointee.accepted_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.acceptedEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.acceptedEventID)) }
         if !self.outcome.isEmpty { writer.bytes(2, self.outcome) }

@@ -47,6 +47,7 @@ extension Temporal.NexusFailure: ProtobufMessage {
             cause: FieldReader.bytes(raw.pointee.cause))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.cause.isEmpty { writer.bytes(5, self.cause) }
         if !self.stackTrace.isEmpty { writer.text(4, self.stackTrace) }
@@ -59,7 +60,7 @@ extension Temporal.NexusFailure: ProtobufMessage {
 extension Temporal {
     public struct HandlerError: ComparedByEncoding {
         public var errorType: String
-        public var failure: Temporal.NexusFailure?
+        public var failure: Optional<Temporal.NexusFailure>
         public var retryBehavior: Temporal.NexusHandlerErrorRetryBehavior
 
         public init(errorType: String = "", failure: Temporal.NexusFailure? = nil, retryBehavior: Temporal.NexusHandlerErrorRetryBehavior = .unspecified) {
@@ -90,6 +91,7 @@ extension Temporal.HandlerError: ProtobufMessage {
             retryBehavior: Temporal.NexusHandlerErrorRetryBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.retry_behavior.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.retryBehavior.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.retryBehavior.rawValue)) }
         if let value = self.failure { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -100,7 +102,7 @@ extension Temporal.HandlerError: ProtobufMessage {
 extension Temporal {
     public struct UnsuccessfulOperationError: ComparedByEncoding {
         public var operationState: String
-        public var failure: Temporal.NexusFailure?
+        public var failure: Optional<Temporal.NexusFailure>
 
         public init(operationState: String = "", failure: Temporal.NexusFailure? = nil) {
             self.operationState = operationState
@@ -128,6 +130,7 @@ extension Temporal.UnsuccessfulOperationError: ProtobufMessage {
             failure: try FieldReader.message(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.failure { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.operationState.isEmpty { writer.text(1, self.operationState) }
@@ -165,6 +168,7 @@ extension Temporal.NexusLink: ProtobufMessage {
             type: try FieldReader.text(raw.pointee.type, "temporal.api.nexus.v1.Link.type"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.type.isEmpty { writer.text(2, self.type) }
         if !self.url.isEmpty { writer.text(1, self.url) }
@@ -217,6 +221,7 @@ extension Temporal.StartOperationRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.nexus.v1.StartOperationRequest.links") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.links.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
         if !self.callbackHeader.isEmpty { for (key, element) in FieldWriter.descending(self.callbackHeader) { let entry = writer.count; if !element.isEmpty { writer.text(2, element) }; if !key.isEmpty { writer.text(1, key) }; writer.header(6, since: entry) } }
@@ -265,6 +270,7 @@ extension Temporal.CancelOperationRequest: ProtobufMessage {
             operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.nexus.v1.CancelOperationRequest.operation_token"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.operationToken.isEmpty { writer.text(4, self.operationToken) }
         if !self.operationID.isEmpty { writer.text(3, self.operationID) }
@@ -276,10 +282,10 @@ extension Temporal.CancelOperationRequest: ProtobufMessage {
 extension Temporal {
     public struct NexusRequest: ComparedByEncoding {
         public var header: [String: String]
-        public var scheduledTime: Temporal.Timestamp?
-        public var capabilities: Temporal.NexusRequest.Capabilities?
+        public var scheduledTime: Optional<Temporal.Timestamp>
+        public var capabilities: Optional<Temporal.NexusRequest.Capabilities>
         public var endpoint: String
-        public var variant: Variant?
+        public var variant: Optional<Variant>
 
         public init(header: [String: String] = [:], scheduledTime: Temporal.Timestamp? = nil, capabilities: Temporal.NexusRequest.Capabilities? = nil, endpoint: String = "", variant: Variant? = nil) {
             self.header = header
@@ -320,6 +326,7 @@ extension Temporal.NexusRequest: ProtobufMessage {
             variant: try Variant.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.capabilities { do { let mark = writer.count; value.write(to: &writer); writer.header(100, since: mark) } }
         if !self.endpoint.isEmpty { writer.text(10, self.endpoint) }
@@ -362,6 +369,7 @@ extension Temporal.NexusRequest.Capabilities: ProtobufMapped {
             temporalFailureResponses: raw.pointee.temporal_failure_responses != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.temporalFailureResponses { writer.varint(1, self.temporalFailureResponses ? 1 : 0) }
     }
@@ -369,7 +377,7 @@ extension Temporal.NexusRequest.Capabilities: ProtobufMapped {
 
 extension Temporal {
     public struct StartOperationResponse: ComparedByEncoding {
-        public var variant: Variant?
+        public var variant: Optional<Variant>
 
         public init(variant: Variant? = nil) {
             self.variant = variant
@@ -404,6 +412,7 @@ extension Temporal.StartOperationResponse: ProtobufMessage {
             variant: try Variant.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.variant {
         case .failure(let value)?: writer.bytes(4, value)
@@ -449,6 +458,7 @@ extension Temporal.StartOperationResponse.Sync: ProtobufMapped {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.nexus.v1.StartOperationResponse.Sync.links") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.links.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if !self.payload.isEmpty { writer.bytes(1, self.payload) }
@@ -480,6 +490,7 @@ extension Temporal.StartOperationResponse.Async: ProtobufMapped {
             operationToken: try FieldReader.text(raw.pointee.operation_token, "temporal.api.nexus.v1.StartOperationResponse.Async.operation_token"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.operationToken.isEmpty { writer.text(3, self.operationToken) }
         for element in self.links.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
@@ -511,13 +522,14 @@ extension Temporal.CancelOperationResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
 
 extension Temporal {
     public struct NexusResponse: ComparedByEncoding {
-        public var variant: Variant?
+        public var variant: Optional<Variant>
 
         public init(variant: Variant? = nil) {
             self.variant = variant
@@ -550,6 +562,7 @@ extension Temporal.NexusResponse: ProtobufMessage {
             variant: try Variant.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.variant {
         case .cancelOperation(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
@@ -573,9 +586,9 @@ extension Temporal {
     public struct Endpoint: ComparedByEncoding {
         public var version: Int64
         public var id: String
-        public var spec: Temporal.EndpointSpec?
-        public var createdTime: Temporal.Timestamp?
-        public var lastModifiedTime: Temporal.Timestamp?
+        public var spec: Optional<Temporal.EndpointSpec>
+        public var createdTime: Optional<Temporal.Timestamp>
+        public var lastModifiedTime: Optional<Temporal.Timestamp>
         public var urlPrefix: String
 
         public init(version: Int64 = 0, id: String = "", spec: Temporal.EndpointSpec? = nil, createdTime: Temporal.Timestamp? = nil, lastModifiedTime: Temporal.Timestamp? = nil, urlPrefix: String = "") {
@@ -612,6 +625,7 @@ extension Temporal.Endpoint: ProtobufMessage {
             urlPrefix: try FieldReader.text(raw.pointee.url_prefix, "temporal.api.nexus.v1.Endpoint.url_prefix"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.urlPrefix.isEmpty { writer.text(6, self.urlPrefix) }
         if let value = self.lastModifiedTime { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
@@ -626,7 +640,7 @@ extension Temporal {
     public struct EndpointSpec: ComparedByEncoding {
         public var name: String
         public var description: [UInt8]
-        public var target: Temporal.EndpointTarget?
+        public var target: Optional<Temporal.EndpointTarget>
 
         public init(name: String = "", description: [UInt8] = [], target: Temporal.EndpointTarget? = nil) {
             self.name = name
@@ -656,6 +670,7 @@ extension Temporal.EndpointSpec: ProtobufMessage {
             target: try FieldReader.message(raw.pointee.target))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.target { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if !self.description.isEmpty { writer.bytes(2, self.description) }
@@ -665,7 +680,7 @@ extension Temporal.EndpointSpec: ProtobufMessage {
 
 extension Temporal {
     public struct EndpointTarget: ComparedByEncoding {
-        public var variant: Variant?
+        public var variant: Optional<Variant>
 
         public init(variant: Variant? = nil) {
             self.variant = variant
@@ -698,6 +713,7 @@ extension Temporal.EndpointTarget: ProtobufMessage {
             variant: try Variant.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.variant {
         case .external(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
@@ -739,6 +755,7 @@ extension Temporal.EndpointTarget.Worker: ProtobufMapped {
             taskQueue: try FieldReader.text(raw.pointee.task_queue, "temporal.api.nexus.v1.EndpointTarget.Worker.task_queue"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.taskQueue.isEmpty { writer.text(2, self.taskQueue) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -764,6 +781,7 @@ extension Temporal.EndpointTarget.External: ProtobufMapped {
             url: try FieldReader.text(raw.pointee.url, "temporal.api.nexus.v1.EndpointTarget.External.url"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.url.isEmpty { writer.text(1, self.url) }
     }
@@ -803,6 +821,7 @@ extension Temporal.PropagatedSerializationContext: ProtobufMessage {
             operation: try FieldReader.text(raw.pointee.operation, "temporal.api.nexus.v1.PropagatedSerializationContext.operation"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.operation.isEmpty { writer.text(3, self.operation) }
         if !self.service.isEmpty { writer.text(2, self.service) }

@@ -15,13 +15,13 @@ extension Temporal {
         public var endpoint: String
         public var service: String
         public var operation: String
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var scheduleToStartTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
+        public var scheduleToCloseTimeout: Optional<Temporal.Duration>
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
+        public var startToCloseTimeout: Optional<Temporal.Duration>
         public var input: [UInt8]
         public var idReusePolicy: Temporal.NexusOperationIdReusePolicy
         public var idConflictPolicy: Temporal.NexusOperationIdConflictPolicy
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var nexusHeader: [String: String]
         public var userMetadata: [UInt8]
         public var links: [[UInt8]]
@@ -82,6 +82,7 @@ extension Temporal.StartNexusOperationExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.links.reversed() { writer.bytes(19, element) }
         if !self.userMetadata.isEmpty { writer.bytes(16, self.userMetadata) }
@@ -134,6 +135,7 @@ extension Temporal.StartNexusOperationExecutionResponse: ProtobufMessage {
             started: raw.pointee.started != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.started { writer.varint(2, self.started ? 1 : 0) }
         if !self.runID.isEmpty { writer.text(1, self.runID) }
@@ -177,6 +179,7 @@ extension Temporal.PollNexusOperationExecutionRequest: ProtobufMessage {
             waitStage: Temporal.NexusOperationWaitStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.wait_stage.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.waitStage.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.waitStage.rawValue)) }
         if !self.runID.isEmpty { writer.text(3, self.runID) }
@@ -190,8 +193,8 @@ extension Temporal {
         public var runID: String
         public var waitStage: Temporal.NexusOperationWaitStage
         public var operationToken: String
-        public var outcome: Outcome?
-        public var propagatedNexusSerializationContext: Temporal.PropagatedSerializationContext?
+        public var outcome: Optional<Outcome>
+        public var propagatedNexusSerializationContext: Optional<Temporal.PropagatedSerializationContext>
 
         public init(runID: String = "", waitStage: Temporal.NexusOperationWaitStage = .unspecified, operationToken: String = "", outcome: Outcome? = nil, propagatedNexusSerializationContext: Temporal.PropagatedSerializationContext? = nil) {
             self.runID = runID
@@ -232,6 +235,7 @@ extension Temporal.PollNexusOperationExecutionResponse: ProtobufMessage {
             propagatedNexusSerializationContext: try FieldReader.message(raw.pointee.propagated_nexus_serialization_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.propagatedNexusSerializationContext { do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) } }
         switch self.outcome {
@@ -295,6 +299,7 @@ extension Temporal.RequestCancelNexusOperationExecutionRequest: ProtobufMessage 
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.RequestCancelNexusOperationExecutionRequest.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(6, self.reason) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
@@ -328,6 +333,7 @@ extension Temporal.RequestCancelNexusOperationExecutionResponse: ProtobufMessage
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -375,6 +381,7 @@ extension Temporal.TerminateNexusOperationExecutionRequest: ProtobufMessage {
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.TerminateNexusOperationExecutionRequest.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(6, self.reason) }
         if !self.requestID.isEmpty { writer.text(5, self.requestID) }
@@ -409,6 +416,7 @@ extension Temporal.TerminateNexusOperationExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -447,6 +455,7 @@ extension Temporal.DeleteNexusOperationExecutionRequest: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.DeleteNexusOperationExecutionRequest.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(3, self.runID) }
         if !self.operationID.isEmpty { writer.text(2, self.operationID) }
@@ -478,6 +487,7 @@ extension Temporal.DeleteNexusOperationExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }

@@ -11,8 +11,8 @@ extension Temporal {
     public struct Message: ComparedByEncoding {
         public var id: String
         public var protocolInstanceID: String
-        public var body: Temporal.AnyValue?
-        public var sequencingID: SequencingID?
+        public var body: Optional<Temporal.AnyValue>
+        public var sequencingID: Optional<SequencingID>
 
         public init(id: String = "", protocolInstanceID: String = "", body: Temporal.AnyValue? = nil, sequencingID: SequencingID? = nil) {
             self.id = id
@@ -50,6 +50,7 @@ extension Temporal.Message: ProtobufMessage {
             sequencingID: try SequencingID.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.body { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
         switch self.sequencingID {

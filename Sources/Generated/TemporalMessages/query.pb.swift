@@ -40,6 +40,7 @@ extension Temporal.WorkflowQuery: ProtobufMessage {
             header: FieldReader.bytes(raw.pointee.header))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.header.isEmpty { writer.bytes(3, self.header) }
         if !self.queryArgs.isEmpty { writer.bytes(2, self.queryArgs) }
@@ -84,6 +85,7 @@ extension Temporal.WorkflowQueryResult: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(4, self.failure) }
         if !self.errorMessage.isEmpty { writer.bytes(3, self.errorMessage) }
@@ -120,6 +122,7 @@ extension Temporal.QueryRejected: ProtobufMessage {
             status: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.status.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.status.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.status.rawValue)) }
     }

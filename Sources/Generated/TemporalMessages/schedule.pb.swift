@@ -56,6 +56,7 @@ extension Temporal.CalendarSpec: ProtobufMessage {
             comment: try FieldReader.text(raw.pointee.comment, "temporal.api.schedule.v1.CalendarSpec.comment"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.comment.isEmpty { writer.text(8, self.comment) }
         if !self.dayOfWeek.isEmpty { writer.text(7, self.dayOfWeek) }
@@ -103,6 +104,7 @@ extension Temporal.Range: ProtobufMessage {
             step: raw.pointee.step)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.step != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.step)) }
         if self.end != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.end)) }
@@ -160,6 +162,7 @@ extension Temporal.StructuredCalendarSpec: ProtobufMessage {
             comment: try FieldReader.text(raw.pointee.comment, "temporal.api.schedule.v1.StructuredCalendarSpec.comment"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.comment.isEmpty { writer.text(8, self.comment) }
         for element in self.dayOfWeek.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(7, since: mark) } }
@@ -175,8 +178,8 @@ extension Temporal.StructuredCalendarSpec: ProtobufMessage {
 extension Temporal {
     /// Counted from 1970.
     public struct IntervalSpec: ComparedByEncoding {
-        public var interval: Temporal.Duration?
-        public var phase: Temporal.Duration?
+        public var interval: Optional<Temporal.Duration>
+        public var phase: Optional<Temporal.Duration>
 
         public init(interval: Temporal.Duration? = nil, phase: Temporal.Duration? = nil) {
             self.interval = interval
@@ -204,6 +207,7 @@ extension Temporal.IntervalSpec: ProtobufMessage {
             phase: try FieldReader.message(raw.pointee.phase))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.phase { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.interval { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -218,9 +222,9 @@ extension Temporal {
         public var interval: [Temporal.IntervalSpec]
         public var excludeCalendar: [Temporal.CalendarSpec]
         public var excludeStructuredCalendar: [Temporal.StructuredCalendarSpec]
-        public var startTime: Temporal.Timestamp?
-        public var endTime: Temporal.Timestamp?
-        public var jitter: Temporal.Duration?
+        public var startTime: Optional<Temporal.Timestamp>
+        public var endTime: Optional<Temporal.Timestamp>
+        public var jitter: Optional<Temporal.Duration>
         public var timezoneName: String
 
         public init(structuredCalendar: [Temporal.StructuredCalendarSpec] = [], cronString: [String] = [], calendar: [Temporal.CalendarSpec] = [], interval: [Temporal.IntervalSpec] = [], excludeCalendar: [Temporal.CalendarSpec] = [], excludeStructuredCalendar: [Temporal.StructuredCalendarSpec] = [], startTime: Temporal.Timestamp? = nil, endTime: Temporal.Timestamp? = nil, jitter: Temporal.Duration? = nil, timezoneName: String = "") {
@@ -265,6 +269,7 @@ extension Temporal.ScheduleSpec: ProtobufMessage {
             timezoneName: try FieldReader.text(raw.pointee.timezone_name, "temporal.api.schedule.v1.ScheduleSpec.timezone_name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.timezoneName.isEmpty { writer.text(10, self.timezoneName) }
         for element in self.excludeStructuredCalendar.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(9, since: mark) } }
@@ -282,7 +287,7 @@ extension Temporal.ScheduleSpec: ProtobufMessage {
 extension Temporal {
     public struct SchedulePolicies: ComparedByEncoding {
         public var overlapPolicy: Temporal.ScheduleOverlapPolicy
-        public var catchupWindow: Temporal.Duration?
+        public var catchupWindow: Optional<Temporal.Duration>
         public var pauseOnFailure: Bool
         public var keepOriginalWorkflowID: Bool
 
@@ -316,6 +321,7 @@ extension Temporal.SchedulePolicies: ProtobufMessage {
             keepOriginalWorkflowID: raw.pointee.keep_original_workflow_id != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.keepOriginalWorkflowID { writer.varint(4, self.keepOriginalWorkflowID ? 1 : 0) }
         if self.pauseOnFailure { writer.varint(3, self.pauseOnFailure ? 1 : 0) }
@@ -326,9 +332,9 @@ extension Temporal.SchedulePolicies: ProtobufMessage {
 
 extension Temporal {
     public struct ScheduleActionResult: ComparedByEncoding {
-        public var scheduleTime: Temporal.Timestamp?
-        public var actualTime: Temporal.Timestamp?
-        public var startWorkflowResult: Temporal.WorkflowExecution?
+        public var scheduleTime: Optional<Temporal.Timestamp>
+        public var actualTime: Optional<Temporal.Timestamp>
+        public var startWorkflowResult: Optional<Temporal.WorkflowExecution>
         public var startWorkflowStatus: Temporal.WorkflowExecutionStatus
 
         public init(scheduleTime: Temporal.Timestamp? = nil, actualTime: Temporal.Timestamp? = nil, startWorkflowResult: Temporal.WorkflowExecution? = nil, startWorkflowStatus: Temporal.WorkflowExecutionStatus = .unspecified) {
@@ -361,6 +367,7 @@ extension Temporal.ScheduleActionResult: ProtobufMessage {
             startWorkflowStatus: Temporal.WorkflowExecutionStatus(rawValue: Int32(truncatingIfNeeded: raw.pointee.start_workflow_status.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.startWorkflowStatus.rawValue != 0 { writer.varint(12, UInt64(truncatingIfNeeded: self.startWorkflowStatus.rawValue)) }
         if let value = self.startWorkflowResult { do { let mark = writer.count; value.write(to: &writer); writer.header(11, since: mark) } }
@@ -406,6 +413,7 @@ extension Temporal.ScheduleState: ProtobufMessage {
             remainingActions: raw.pointee.remaining_actions)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.remainingActions != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.remainingActions)) }
         if self.limitedActions { writer.varint(3, self.limitedActions ? 1 : 0) }
@@ -417,7 +425,7 @@ extension Temporal.ScheduleState: ProtobufMessage {
 extension Temporal {
     public struct TriggerImmediatelyRequest: ComparedByEncoding {
         public var overlapPolicy: Temporal.ScheduleOverlapPolicy
-        public var scheduledTime: Temporal.Timestamp?
+        public var scheduledTime: Optional<Temporal.Timestamp>
 
         public init(overlapPolicy: Temporal.ScheduleOverlapPolicy = .unspecified, scheduledTime: Temporal.Timestamp? = nil) {
             self.overlapPolicy = overlapPolicy
@@ -445,6 +453,7 @@ extension Temporal.TriggerImmediatelyRequest: ProtobufMessage {
             scheduledTime: try FieldReader.message(raw.pointee.scheduled_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.scheduledTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if self.overlapPolicy.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.overlapPolicy.rawValue)) }
@@ -453,8 +462,8 @@ extension Temporal.TriggerImmediatelyRequest: ProtobufMessage {
 
 extension Temporal {
     public struct BackfillRequest: ComparedByEncoding {
-        public var startTime: Temporal.Timestamp?
-        public var endTime: Temporal.Timestamp?
+        public var startTime: Optional<Temporal.Timestamp>
+        public var endTime: Optional<Temporal.Timestamp>
         public var overlapPolicy: Temporal.ScheduleOverlapPolicy
 
         public init(startTime: Temporal.Timestamp? = nil, endTime: Temporal.Timestamp? = nil, overlapPolicy: Temporal.ScheduleOverlapPolicy = .unspecified) {
@@ -485,6 +494,7 @@ extension Temporal.BackfillRequest: ProtobufMessage {
             overlapPolicy: Temporal.ScheduleOverlapPolicy(rawValue: Int32(truncatingIfNeeded: raw.pointee.overlap_policy.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.overlapPolicy.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.overlapPolicy.rawValue)) }
         if let value = self.endTime { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -494,7 +504,7 @@ extension Temporal.BackfillRequest: ProtobufMessage {
 
 extension Temporal {
     public struct SchedulePatch: ComparedByEncoding {
-        public var triggerImmediately: Temporal.TriggerImmediatelyRequest?
+        public var triggerImmediately: Optional<Temporal.TriggerImmediatelyRequest>
         public var backfillRequest: [Temporal.BackfillRequest]
         public var pause: String
         public var unpause: String
@@ -529,6 +539,7 @@ extension Temporal.SchedulePatch: ProtobufMessage {
             unpause: try FieldReader.text(raw.pointee.unpause, "temporal.api.schedule.v1.SchedulePatch.unpause"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.unpause.isEmpty { writer.text(4, self.unpause) }
         if !self.pause.isEmpty { writer.text(3, self.pause) }
@@ -547,8 +558,8 @@ extension Temporal {
         public var runningWorkflows: [Temporal.WorkflowExecution]
         public var recentActions: [Temporal.ScheduleActionResult]
         public var futureActionTimes: [Temporal.Timestamp]
-        public var createTime: Temporal.Timestamp?
-        public var updateTime: Temporal.Timestamp?
+        public var createTime: Optional<Temporal.Timestamp>
+        public var updateTime: Optional<Temporal.Timestamp>
 
         public init(actionCount: Int64 = 0, missedCatchupWindow: Int64 = 0, overlapSkipped: Int64 = 0, bufferDropped: Int64 = 0, bufferSize: Int64 = 0, runningWorkflows: [Temporal.WorkflowExecution] = [], recentActions: [Temporal.ScheduleActionResult] = [], futureActionTimes: [Temporal.Timestamp] = [], createTime: Temporal.Timestamp? = nil, updateTime: Temporal.Timestamp? = nil) {
             self.actionCount = actionCount
@@ -592,6 +603,7 @@ extension Temporal.ScheduleInfo: ProtobufMessage {
             updateTime: try FieldReader.message(raw.pointee.update_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.bufferSize != 0 { writer.varint(11, UInt64(truncatingIfNeeded: self.bufferSize)) }
         if self.bufferDropped != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.bufferDropped)) }

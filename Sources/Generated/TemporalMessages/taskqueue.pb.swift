@@ -40,6 +40,7 @@ extension Temporal.TaskQueue: ProtobufMessage {
             normalName: try FieldReader.text(raw.pointee.normal_name, "temporal.api.taskqueue.v1.TaskQueue.normal_name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.normalName.isEmpty { writer.text(3, self.normalName) }
         if self.kind.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.kind.rawValue)) }
@@ -49,7 +50,7 @@ extension Temporal.TaskQueue: ProtobufMessage {
 
 extension Temporal {
     public struct TaskQueueMetadata: ComparedByEncoding {
-        public var maxTasksPerSecond: Temporal.DoubleValue?
+        public var maxTasksPerSecond: Optional<Temporal.DoubleValue>
 
         public init(maxTasksPerSecond: Temporal.DoubleValue? = nil) {
             self.maxTasksPerSecond = maxTasksPerSecond
@@ -75,6 +76,7 @@ extension Temporal.TaskQueueMetadata: ProtobufMessage {
             maxTasksPerSecond: try FieldReader.message(raw.pointee.max_tasks_per_second))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.maxTasksPerSecond { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -82,8 +84,8 @@ extension Temporal.TaskQueueMetadata: ProtobufMessage {
 
 extension Temporal {
     public struct StickyExecutionAttributes: ComparedByEncoding {
-        public var workerTaskQueue: Temporal.TaskQueue?
-        public var scheduleToStartTimeout: Temporal.Duration?
+        public var workerTaskQueue: Optional<Temporal.TaskQueue>
+        public var scheduleToStartTimeout: Optional<Temporal.Duration>
 
         public init(workerTaskQueue: Temporal.TaskQueue? = nil, scheduleToStartTimeout: Temporal.Duration? = nil) {
             self.workerTaskQueue = workerTaskQueue
@@ -111,6 +113,7 @@ extension Temporal.StickyExecutionAttributes: ProtobufMessage {
             scheduleToStartTimeout: try FieldReader.message(raw.pointee.schedule_to_start_timeout))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.scheduleToStartTimeout { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.workerTaskQueue { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -145,6 +148,7 @@ extension Temporal.PollerScalingDecision: ProtobufMessage {
             pollRequestDeltaSuggestion: raw.pointee.poll_request_delta_suggestion)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.pollRequestDeltaSuggestion != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.pollRequestDeltaSuggestion)) }
     }
@@ -152,10 +156,10 @@ extension Temporal.PollerScalingDecision: ProtobufMessage {
 
 extension Temporal {
     public struct TaskQueueConfig: ComparedByEncoding {
-        public var queueRateLimit: Temporal.RateLimitConfig?
-        public var fairnessKeysRateLimitDefault: Temporal.RateLimitConfig?
+        public var queueRateLimit: Optional<Temporal.RateLimitConfig>
+        public var fairnessKeysRateLimitDefault: Optional<Temporal.RateLimitConfig>
         public var fairnessWeightOverrides: [String: Float]
-        public var queueConcurrencyLimit: Temporal.ConcurrencyLimitConfig?
+        public var queueConcurrencyLimit: Optional<Temporal.ConcurrencyLimitConfig>
 
         public init(queueRateLimit: Temporal.RateLimitConfig? = nil, fairnessKeysRateLimitDefault: Temporal.RateLimitConfig? = nil, fairnessWeightOverrides: [String: Float] = [:], queueConcurrencyLimit: Temporal.ConcurrencyLimitConfig? = nil) {
             self.queueRateLimit = queueRateLimit
@@ -187,6 +191,7 @@ extension Temporal.TaskQueueConfig: ProtobufMessage {
             queueConcurrencyLimit: try FieldReader.message(raw.pointee.queue_concurrency_limit))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.queueConcurrencyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if !self.fairnessWeightOverrides.isEmpty { for (key, element) in FieldWriter.descending(self.fairnessWeightOverrides) { let entry = writer.count; if element != 0 { writer.fixed32(2, element.bitPattern) }; if !key.isEmpty { writer.text(1, key) }; writer.header(3, since: entry) } }
@@ -197,8 +202,8 @@ extension Temporal.TaskQueueConfig: ProtobufMessage {
 
 extension Temporal {
     public struct RateLimitConfig: ComparedByEncoding {
-        public var rateLimit: Temporal.RateLimit?
-        public var metadata: Temporal.ConfigMetadata?
+        public var rateLimit: Optional<Temporal.RateLimit>
+        public var metadata: Optional<Temporal.ConfigMetadata>
 
         public init(rateLimit: Temporal.RateLimit? = nil, metadata: Temporal.ConfigMetadata? = nil) {
             self.rateLimit = rateLimit
@@ -226,6 +231,7 @@ extension Temporal.RateLimitConfig: ProtobufMessage {
             metadata: try FieldReader.message(raw.pointee.metadata))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.metadata { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.rateLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -260,6 +266,7 @@ extension Temporal.RateLimit: ProtobufMessage {
             requestsPerSecond: raw.pointee.requests_per_second)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.requestsPerSecond != 0 { writer.fixed32(1, self.requestsPerSecond.bitPattern) }
     }
@@ -267,8 +274,8 @@ extension Temporal.RateLimit: ProtobufMessage {
 
 extension Temporal {
     public struct ConcurrencyLimitConfig: ComparedByEncoding {
-        public var concurrencyLimit: Temporal.ConcurrencyLimit?
-        public var metadata: Temporal.ConfigMetadata?
+        public var concurrencyLimit: Optional<Temporal.ConcurrencyLimit>
+        public var metadata: Optional<Temporal.ConfigMetadata>
 
         public init(concurrencyLimit: Temporal.ConcurrencyLimit? = nil, metadata: Temporal.ConfigMetadata? = nil) {
             self.concurrencyLimit = concurrencyLimit
@@ -296,6 +303,7 @@ extension Temporal.ConcurrencyLimitConfig: ProtobufMessage {
             metadata: try FieldReader.message(raw.pointee.metadata))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.metadata { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.concurrencyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -330,6 +338,7 @@ extension Temporal.ConcurrencyLimit: ProtobufMessage {
             concurrentTasks: raw.pointee.concurrent_tasks)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.concurrentTasks != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.concurrentTasks)) }
     }
@@ -339,7 +348,7 @@ extension Temporal {
     public struct ConfigMetadata: ComparedByEncoding {
         public var reason: String
         public var updateIdentity: String
-        public var updateTime: Temporal.Timestamp?
+        public var updateTime: Optional<Temporal.Timestamp>
 
         public init(reason: String = "", updateIdentity: String = "", updateTime: Temporal.Timestamp? = nil) {
             self.reason = reason
@@ -369,6 +378,7 @@ extension Temporal.ConfigMetadata: ProtobufMessage {
             updateTime: try FieldReader.message(raw.pointee.update_time))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.updateTime { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if !self.updateIdentity.isEmpty { writer.text(2, self.updateIdentity) }

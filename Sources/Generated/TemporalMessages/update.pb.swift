@@ -37,6 +37,7 @@ extension Temporal.Meta: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.update.v1.Meta.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(2, self.identity) }
         if !self.updateID.isEmpty { writer.text(1, self.updateID) }
@@ -45,7 +46,7 @@ extension Temporal.Meta: ProtobufMessage {
 
 extension Temporal {
     public struct Request: ComparedByEncoding {
-        public var meta: Temporal.Meta?
+        public var meta: Optional<Temporal.Meta>
         public var input: [UInt8]
         public var requestID: String
         public var completionCallbacks: [Temporal.Callback]
@@ -86,6 +87,7 @@ extension Temporal.Request: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(6, self.propagatedNexusSerializationContext) }
         for element in self.links.reversed() { writer.bytes(5, element) }
@@ -130,6 +132,7 @@ extension Temporal.Input: ProtobufMessage {
             args: FieldReader.bytes(raw.pointee.args))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.args.isEmpty { writer.bytes(3, self.args) }
         if !self.name.isEmpty { writer.text(2, self.name) }
@@ -171,6 +174,7 @@ extension Temporal.Acceptance: ProtobufMessage {
             acceptedRequest: FieldReader.bytes(raw.pointee.accepted_request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.acceptedRequest.isEmpty { writer.bytes(3, self.acceptedRequest) }
         if self.acceptedRequestSequencingEventID != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.acceptedRequestSequencingEventID)) }
@@ -209,6 +213,7 @@ extension Temporal.Rejection: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(4, self.failure) }
         if !self.rejectedRequestMessageID.isEmpty { writer.text(1, self.rejectedRequestMessageID) }
@@ -217,7 +222,7 @@ extension Temporal.Rejection: ProtobufMessage {
 
 extension Temporal {
     public struct Response: ComparedByEncoding {
-        public var meta: Temporal.Meta?
+        public var meta: Optional<Temporal.Meta>
         public var outcome: [UInt8]
 
         public init(meta: Temporal.Meta? = nil, outcome: [UInt8] = []) {
@@ -246,6 +251,7 @@ extension Temporal.Response: ProtobufMessage {
             outcome: FieldReader.bytes(raw.pointee.outcome))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.outcome.isEmpty { writer.bytes(2, self.outcome) }
         if let value = self.meta { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -254,7 +260,7 @@ extension Temporal.Response: ProtobufMessage {
 
 extension Temporal {
     public struct Outcome: ComparedByEncoding {
-        public var value: Value?
+        public var value: Optional<Value>
 
         public init(value: Value? = nil) {
             self.value = value
@@ -287,6 +293,7 @@ extension Temporal.Outcome: ProtobufMessage {
             value: try Value.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.value {
         case .failure(let value)?: writer.bytes(2, value)
@@ -308,7 +315,7 @@ extension Temporal.Outcome.Value {
 
 extension Temporal {
     public struct UpdateRef: ComparedByEncoding {
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var updateID: String
 
         public init(workflowExecution: Temporal.WorkflowExecution? = nil, updateID: String = "") {
@@ -337,6 +344,7 @@ extension Temporal.UpdateRef: ProtobufMessage {
             updateID: try FieldReader.text(raw.pointee.update_id, "temporal.api.update.v1.UpdateRef.update_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.updateID.isEmpty { writer.text(2, self.updateID) }
         if let value = self.workflowExecution { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -371,6 +379,7 @@ extension Temporal.WaitPolicy: ProtobufMessage {
             lifecycleStage: Temporal.UpdateWorkflowExecutionLifecycleStage(rawValue: Int32(truncatingIfNeeded: raw.pointee.lifecycle_stage.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.lifecycleStage.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.lifecycleStage.rawValue)) }
     }

@@ -40,6 +40,7 @@ extension Temporal.WorkerHostInfo: ProtobufMessage {
             workerGroupingKey: try FieldReader.text(raw.pointee.worker_grouping_key, "temporal.api.worker.v1.WorkerHostInfo.worker_grouping_key"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workerGroupingKey.isEmpty { writer.text(5, self.workerGroupingKey) }
         if !self.processID.isEmpty { writer.text(2, self.processID) }
@@ -52,14 +53,14 @@ extension Temporal {
     public struct WorkerHeartbeat: ComparedByEncoding {
         public var workerInstanceKey: String
         public var workerIdentity: String
-        public var hostInfo: Temporal.WorkerHostInfo?
+        public var hostInfo: Optional<Temporal.WorkerHostInfo>
         public var taskQueue: String
         public var deploymentVersion: [UInt8]
         public var sdkName: String
         public var sdkVersion: String
         public var status: Temporal.WorkerStatus
-        public var startTime: Temporal.Timestamp?
-        public var heartbeatTime: Temporal.Timestamp?
+        public var startTime: Optional<Temporal.Timestamp>
+        public var heartbeatTime: Optional<Temporal.Timestamp>
         public var plugins: [[UInt8]]
         public var drivers: [[UInt8]]
 
@@ -109,6 +110,7 @@ extension Temporal.WorkerHeartbeat: ProtobufMessage {
             drivers: try FieldReader.list(raw.pointee.n_drivers, raw.pointee.drivers) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.drivers.reversed() { writer.bytes(24, element) }
         for element in self.plugins.reversed() { writer.bytes(23, element) }

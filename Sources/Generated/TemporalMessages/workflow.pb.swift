@@ -33,26 +33,26 @@ extension Temporal.VersioningOverride {
 
 extension Temporal {
     public struct WorkflowExecutionInfo: ComparedByEncoding {
-        public var execution: Temporal.WorkflowExecution?
-        public var type: Temporal.WorkflowType?
-        public var startTime: Temporal.Timestamp?
-        public var closeTime: Temporal.Timestamp?
+        public var execution: Optional<Temporal.WorkflowExecution>
+        public var type: Optional<Temporal.WorkflowType>
+        public var startTime: Optional<Temporal.Timestamp>
+        public var closeTime: Optional<Temporal.Timestamp>
         public var status: Temporal.WorkflowExecutionStatus
         public var historyLength: Int64
         public var parentNamespaceID: String
-        public var parentExecution: Temporal.WorkflowExecution?
-        public var executionTime: Temporal.Timestamp?
+        public var parentExecution: Optional<Temporal.WorkflowExecution>
+        public var executionTime: Optional<Temporal.Timestamp>
         public var memo: [UInt8]
         public var searchAttributes: [UInt8]
         public var taskQueue: String
         public var stateTransitionCount: Int64
         public var historySizeBytes: Int64
-        public var mostRecentWorkerVersionStamp: Temporal.WorkerVersionStamp?
-        public var executionDuration: Temporal.Duration?
-        public var rootExecution: Temporal.WorkflowExecution?
+        public var mostRecentWorkerVersionStamp: Optional<Temporal.WorkerVersionStamp>
+        public var executionDuration: Optional<Temporal.Duration>
+        public var rootExecution: Optional<Temporal.WorkflowExecution>
         public var firstRunID: String
         public var priority: [UInt8]
-        public var autoResetPoints: Temporal.ResetPoints?
+        public var autoResetPoints: Optional<Temporal.ResetPoints>
         public var versioningInfo: [UInt8]
         public var workerDeploymentName: String
         public var externalPayloadSizeBytes: Int64
@@ -128,6 +128,7 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
             externalPayloadCount: raw.pointee.external_payload_count)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.externalPayloadCount != 0 { writer.varint(26, UInt64(truncatingIfNeeded: self.externalPayloadCount)) }
         if self.externalPayloadSizeBytes != 0 { writer.varint(25, UInt64(truncatingIfNeeded: self.externalPayloadSizeBytes)) }
@@ -158,10 +159,10 @@ extension Temporal.WorkflowExecutionInfo: ProtobufMessage {
 
 extension Temporal {
     public struct VersioningOverride: ComparedByEncoding {
-        public var override: Override?
+        public var override: Optional<Override>
         /// Older clients set only these.
         public var behavior: Temporal.VersioningBehavior
-        public var deployment: Temporal.Deployment?
+        public var deployment: Optional<Temporal.Deployment>
         public var pinnedVersion: String
 
         public init(override: Override? = nil, behavior: Temporal.VersioningBehavior = .unspecified, deployment: Temporal.Deployment? = nil, pinnedVersion: String = "") {
@@ -202,6 +203,7 @@ extension Temporal.VersioningOverride: ProtobufMessage {
             pinnedVersion: try FieldReader.text(raw.pointee.pinned_version, "temporal.api.workflow.v1.VersioningOverride.pinned_version"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.pinnedVersion.isEmpty { writer.text(9, self.pinnedVersion) }
         switch self.override {
@@ -229,7 +231,7 @@ extension Temporal.VersioningOverride.Override {
 extension Temporal.VersioningOverride {
     public struct PinnedOverride: Equatable, Sendable {
         public var behavior: Temporal.VersioningOverride.PinnedOverrideBehavior
-        public var version: Temporal.WorkerDeploymentVersion?
+        public var version: Optional<Temporal.WorkerDeploymentVersion>
 
         public init(behavior: Temporal.VersioningOverride.PinnedOverrideBehavior = .unspecified, version: Temporal.WorkerDeploymentVersion? = nil) {
             self.behavior = behavior
@@ -248,6 +250,7 @@ extension Temporal.VersioningOverride.PinnedOverride: ProtobufMapped {
             version: try FieldReader.message(raw.pointee.version))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.version { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if self.behavior.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.behavior.rawValue)) }
@@ -256,7 +259,7 @@ extension Temporal.VersioningOverride.PinnedOverride: ProtobufMapped {
 
 extension Temporal.VersioningOverride {
     public struct OneTimeOverride: Equatable, Sendable {
-        public var targetDeploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var targetDeploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
 
         public init(targetDeploymentVersion: Temporal.WorkerDeploymentVersion? = nil) {
             self.targetDeploymentVersion = targetDeploymentVersion
@@ -273,6 +276,7 @@ extension Temporal.VersioningOverride.OneTimeOverride: ProtobufMapped {
             targetDeploymentVersion: try FieldReader.message(raw.pointee.target_deployment_version))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.targetDeploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -282,9 +286,9 @@ extension Temporal {
     public struct WorkflowExecutionVersioningInfo: ComparedByEncoding {
         public var behavior: Temporal.VersioningBehavior
         public var version: String
-        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
-        public var versioningOverride: Temporal.VersioningOverride?
-        public var versionTransition: Temporal.DeploymentVersionTransition?
+        public var deploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
+        public var versioningOverride: Optional<Temporal.VersioningOverride>
+        public var versionTransition: Optional<Temporal.DeploymentVersionTransition>
         public var continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior
 
         public init(behavior: Temporal.VersioningBehavior = .unspecified, version: String = "", deploymentVersion: Temporal.WorkerDeploymentVersion? = nil, versioningOverride: Temporal.VersioningOverride? = nil, versionTransition: Temporal.DeploymentVersionTransition? = nil, continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior = .unspecified) {
@@ -321,6 +325,7 @@ extension Temporal.WorkflowExecutionVersioningInfo: ProtobufMessage {
             continueAsNewInitialVersioningBehavior: Temporal.ContinueAsNewVersioningBehavior(rawValue: Int32(truncatingIfNeeded: raw.pointee.continue_as_new_initial_versioning_behavior.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.continueAsNewInitialVersioningBehavior.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.continueAsNewInitialVersioningBehavior.rawValue)) }
         if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) } }
@@ -334,7 +339,7 @@ extension Temporal.WorkflowExecutionVersioningInfo: ProtobufMessage {
 extension Temporal {
     public struct DeploymentVersionTransition: ComparedByEncoding {
         public var version: String
-        public var deploymentVersion: Temporal.WorkerDeploymentVersion?
+        public var deploymentVersion: Optional<Temporal.WorkerDeploymentVersion>
 
         public init(version: String = "", deploymentVersion: Temporal.WorkerDeploymentVersion? = nil) {
             self.version = version
@@ -362,6 +367,7 @@ extension Temporal.DeploymentVersionTransition: ProtobufMessage {
             deploymentVersion: try FieldReader.message(raw.pointee.deployment_version))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.deploymentVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.version.isEmpty { writer.text(1, self.version) }
@@ -399,6 +405,7 @@ extension Temporal.WorkflowExecutionOptions: ProtobufMessage {
             priority: FieldReader.bytes(raw.pointee.priority))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.priority.isEmpty { writer.bytes(2, self.priority) }
         if !self.versioningOverride.isEmpty { writer.bytes(1, self.versioningOverride) }
@@ -407,7 +414,7 @@ extension Temporal.WorkflowExecutionOptions: ProtobufMessage {
 
 extension Temporal {
     public struct PostResetOperation: ComparedByEncoding {
-        public var variant: Variant?
+        public var variant: Optional<Variant>
 
         public init(variant: Variant? = nil) {
             self.variant = variant
@@ -440,6 +447,7 @@ extension Temporal.PostResetOperation: ProtobufMessage {
             variant: try Variant.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.variant {
         case .updateWorkflowOptions(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
@@ -487,6 +495,7 @@ extension Temporal.PostResetOperation.SignalWorkflow: ProtobufMapped {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.links.reversed() { writer.bytes(4, element) }
         if !self.header.isEmpty { writer.bytes(3, self.header) }
@@ -497,8 +506,8 @@ extension Temporal.PostResetOperation.SignalWorkflow: ProtobufMapped {
 
 extension Temporal.PostResetOperation {
     public struct UpdateWorkflowOptions: Equatable, Sendable {
-        public var workflowExecutionOptions: Temporal.WorkflowExecutionOptions?
-        public var updateMask: Temporal.FieldMask?
+        public var workflowExecutionOptions: Optional<Temporal.WorkflowExecutionOptions>
+        public var updateMask: Optional<Temporal.FieldMask>
 
         public init(workflowExecutionOptions: Temporal.WorkflowExecutionOptions? = nil, updateMask: Temporal.FieldMask? = nil) {
             self.workflowExecutionOptions = workflowExecutionOptions
@@ -517,6 +526,7 @@ extension Temporal.PostResetOperation.UpdateWorkflowOptions: ProtobufMapped {
             updateMask: try FieldReader.message(raw.pointee.update_mask))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.updateMask { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if let value = self.workflowExecutionOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -557,6 +567,7 @@ extension Temporal.OnConflictOptions: ProtobufMessage {
             attachCompletionCallbacks: raw.pointee.attach_completion_callbacks != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.attachLinks { writer.varint(3, self.attachLinks ? 1 : 0) }
         if self.attachCompletionCallbacks { writer.varint(2, self.attachCompletionCallbacks ? 1 : 0) }
@@ -592,6 +603,7 @@ extension Temporal.ResetPoints: ProtobufMessage {
             points: try FieldReader.list(raw.pointee.n_points, raw.pointee.points) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflow.v1.ResetPoints.points") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.points.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -601,7 +613,7 @@ extension Temporal {
     public struct ResetPointInfo: ComparedByEncoding {
         public var runID: String
         public var firstWorkflowTaskCompletedID: Int64
-        public var createTime: Temporal.Timestamp?
+        public var createTime: Optional<Temporal.Timestamp>
         public var resettable: Bool
         public var buildID: String
 
@@ -637,6 +649,7 @@ extension Temporal.ResetPointInfo: ProtobufMessage {
             buildID: try FieldReader.text(raw.pointee.build_id, "temporal.api.workflow.v1.ResetPointInfo.build_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.buildID.isEmpty { writer.text(7, self.buildID) }
         if self.resettable { writer.varint(6, self.resettable ? 1 : 0) }
@@ -650,18 +663,18 @@ extension Temporal {
     /// What a schedule starts.
     public struct NewWorkflowExecutionInfo: ComparedByEncoding {
         public var workflowID: String
-        public var workflowType: Temporal.WorkflowType?
-        public var taskQueue: Temporal.TaskQueue?
+        public var workflowType: Optional<Temporal.WorkflowType>
+        public var taskQueue: Optional<Temporal.TaskQueue>
         public var input: [UInt8]
-        public var workflowExecutionTimeout: Temporal.Duration?
-        public var workflowRunTimeout: Temporal.Duration?
-        public var workflowTaskTimeout: Temporal.Duration?
+        public var workflowExecutionTimeout: Optional<Temporal.Duration>
+        public var workflowRunTimeout: Optional<Temporal.Duration>
+        public var workflowTaskTimeout: Optional<Temporal.Duration>
         public var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
-        public var retryPolicy: Temporal.RetryPolicy?
+        public var retryPolicy: Optional<Temporal.RetryPolicy>
         public var cronSchedule: String
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
-        public var header: [UInt8]?
+        public var memo: Optional<Temporal.Memo>
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
+        public var header: Optional<[UInt8]>
         public var userMetadata: [UInt8]
         public var priority: [UInt8]
         public var versioningOverride: [UInt8]
@@ -720,6 +733,7 @@ extension Temporal.NewWorkflowExecutionInfo: ProtobufMessage {
             versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.priority.isEmpty { writer.bytes(16, self.priority) }
         if !self.versioningOverride.isEmpty { writer.bytes(15, self.versioningOverride) }

@@ -11,27 +11,27 @@ extension Temporal {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var namespace: String
             @usableFromInline var workflowID: String
-            @usableFromInline var workflowType: Temporal.WorkflowType?
-            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var workflowType: Optional<Temporal.WorkflowType>
+            @usableFromInline var taskQueue: Optional<Temporal.TaskQueue>
             @usableFromInline var input: [UInt8]
-            @usableFromInline var workflowExecutionTimeout: Temporal.Duration?
-            @usableFromInline var workflowRunTimeout: Temporal.Duration?
-            @usableFromInline var workflowTaskTimeout: Temporal.Duration?
+            @usableFromInline var workflowExecutionTimeout: Optional<Temporal.Duration>
+            @usableFromInline var workflowRunTimeout: Optional<Temporal.Duration>
+            @usableFromInline var workflowTaskTimeout: Optional<Temporal.Duration>
             @usableFromInline var identity: String
             @usableFromInline var requestID: String
             @usableFromInline var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
-            @usableFromInline var retryPolicy: Temporal.RetryPolicy?
+            @usableFromInline var retryPolicy: Optional<Temporal.RetryPolicy>
             @usableFromInline var cronSchedule: String
-            @usableFromInline var memo: Temporal.Memo?
-            @usableFromInline var searchAttributes: Temporal.SearchAttributes?
+            @usableFromInline var memo: Optional<Temporal.Memo>
+            @usableFromInline var searchAttributes: Optional<Temporal.SearchAttributes>
             @usableFromInline var header: [UInt8]
             @usableFromInline var requestEagerExecution: Bool
-            @usableFromInline var workflowStartDelay: Temporal.Duration?
+            @usableFromInline var workflowStartDelay: Optional<Temporal.Duration>
             @usableFromInline var workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy
             @usableFromInline var userMetadata: [UInt8]
             @usableFromInline var priority: [UInt8]
             @usableFromInline var links: [[UInt8]]
-            @usableFromInline var onConflictOptions: Temporal.OnConflictOptions?
+            @usableFromInline var onConflictOptions: Optional<Temporal.OnConflictOptions>
             @usableFromInline var completionCallbacks: [Temporal.Callback]
             @usableFromInline var propagatedNexusSerializationContext: [UInt8]
             @usableFromInline var versioningOverride: [UInt8]
@@ -230,6 +230,7 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
             eagerWorkerDeploymentOptions: FieldReader.bytes(raw.pointee.eager_worker_deployment_options))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(30, self.propagatedNexusSerializationContext) }
         if !self.eagerWorkerDeploymentOptions.isEmpty { writer.bytes(28, self.eagerWorkerDeploymentOptions) }
@@ -264,11 +265,11 @@ extension Temporal.StartWorkflowExecutionRequest: ProtobufMessage {
 extension Temporal {
     public struct StartWorkflowExecutionResponse: ComparedByEncoding {
         public var runID: String
-        public var eagerWorkflowTask: Temporal.PollWorkflowTaskQueueResponse?
+        public var eagerWorkflowTask: Optional<Temporal.PollWorkflowTaskQueueResponse>
         public var started: Bool
         public var status: Temporal.WorkflowExecutionStatus
         public var firstExecutionRunID: String
-        public var link: Temporal.Link?
+        public var link: Optional<Temporal.Link>
 
         public init(runID: String = "", eagerWorkflowTask: Temporal.PollWorkflowTaskQueueResponse? = nil, started: Bool = false, status: Temporal.WorkflowExecutionStatus = .unspecified, firstExecutionRunID: String = "", link: Temporal.Link? = nil) {
             self.runID = runID
@@ -304,6 +305,7 @@ extension Temporal.StartWorkflowExecutionResponse: ProtobufMessage {
             link: try FieldReader.message(raw.pointee.link))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.firstExecutionRunID.isEmpty { writer.text(6, self.firstExecutionRunID) }
         if self.status.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.status.rawValue)) }
@@ -318,23 +320,23 @@ extension Temporal {
     public struct SignalWithStartWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
         public var workflowID: String
-        public var workflowType: Temporal.WorkflowType?
-        public var taskQueue: Temporal.TaskQueue?
+        public var workflowType: Optional<Temporal.WorkflowType>
+        public var taskQueue: Optional<Temporal.TaskQueue>
         public var input: [UInt8]
-        public var workflowExecutionTimeout: Temporal.Duration?
-        public var workflowRunTimeout: Temporal.Duration?
-        public var workflowTaskTimeout: Temporal.Duration?
+        public var workflowExecutionTimeout: Optional<Temporal.Duration>
+        public var workflowRunTimeout: Optional<Temporal.Duration>
+        public var workflowTaskTimeout: Optional<Temporal.Duration>
         public var identity: String
         public var requestID: String
         public var workflowIDReusePolicy: Temporal.WorkflowIdReusePolicy
         public var signalName: String
         public var signalInput: [UInt8]
-        public var retryPolicy: Temporal.RetryPolicy?
+        public var retryPolicy: Optional<Temporal.RetryPolicy>
         public var cronSchedule: String
-        public var memo: Temporal.Memo?
-        public var searchAttributes: Temporal.SearchAttributes?
+        public var memo: Optional<Temporal.Memo>
+        public var searchAttributes: Optional<Temporal.SearchAttributes>
         public var header: [UInt8]
-        public var workflowStartDelay: Temporal.Duration?
+        public var workflowStartDelay: Optional<Temporal.Duration>
         public var workflowIDConflictPolicy: Temporal.WorkflowIdConflictPolicy
         public var userMetadata: [UInt8]
         public var priority: [UInt8]
@@ -411,6 +413,7 @@ extension Temporal.SignalWithStartWorkflowExecutionRequest: ProtobufMessage {
             versioningOverride: FieldReader.bytes(raw.pointee.versioning_override))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.priority.isEmpty { writer.bytes(26, self.priority) }
         if !self.versioningOverride.isEmpty { writer.bytes(25, self.versioningOverride) }
@@ -444,7 +447,7 @@ extension Temporal {
         public var runID: String
         public var started: Bool
         public var firstExecutionRunID: String
-        public var signalLink: Temporal.Link?
+        public var signalLink: Optional<Temporal.Link>
 
         public init(runID: String = "", started: Bool = false, firstExecutionRunID: String = "", signalLink: Temporal.Link? = nil) {
             self.runID = runID
@@ -476,6 +479,7 @@ extension Temporal.SignalWithStartWorkflowExecutionResponse: ProtobufMessage {
             signalLink: try FieldReader.message(raw.pointee.signal_link))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.firstExecutionRunID.isEmpty { writer.text(4, self.firstExecutionRunID) }
         if let value = self.signalLink { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -522,6 +526,7 @@ extension Temporal.GetWorkflowExecutionHistoryResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(5, self.propagatedNexusSerializationContext) }
         if self.archived { writer.varint(4, self.archived ? 1 : 0) }
@@ -534,7 +539,7 @@ extension Temporal {
     public struct GetWorkflowExecutionHistoryRequest: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var namespace: String
-            @usableFromInline var execution: Temporal.WorkflowExecution?
+            @usableFromInline var execution: Optional<Temporal.WorkflowExecution>
             @usableFromInline var maximumPageSize: Int32
             @usableFromInline var nextPageToken: [UInt8]
             @usableFromInline var waitNewEvent: Bool
@@ -614,6 +619,7 @@ extension Temporal.GetWorkflowExecutionHistoryRequest: ProtobufMessage {
             skipArchival: raw.pointee.skip_archival != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.skipArchival { writer.varint(7, self.skipArchival ? 1 : 0) }
         if self.historyEventFilterType.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.historyEventFilterType.rawValue)) }
@@ -628,7 +634,7 @@ extension Temporal.GetWorkflowExecutionHistoryRequest: ProtobufMessage {
 extension Temporal {
     public struct GetWorkflowExecutionHistoryReverseRequest: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
         public var maximumPageSize: Int32
         public var nextPageToken: [UInt8]
 
@@ -662,6 +668,7 @@ extension Temporal.GetWorkflowExecutionHistoryReverseRequest: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(4, self.nextPageToken) }
         if self.maximumPageSize != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.maximumPageSize)) }
@@ -701,6 +708,7 @@ extension Temporal.GetWorkflowExecutionHistoryReverseResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(3, self.nextPageToken) }
         writer.bytes(1, self.history)
@@ -711,7 +719,7 @@ extension Temporal {
     public struct PollWorkflowTaskQueueRequest: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var namespace: String
-            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var taskQueue: Optional<Temporal.TaskQueue>
             @usableFromInline var identity: String
             @usableFromInline var workerInstanceKey: String
             @usableFromInline var workerVersionCapabilities: [UInt8]
@@ -791,6 +799,7 @@ extension Temporal.PollWorkflowTaskQueueRequest: ProtobufMessage {
             binaryChecksum: try FieldReader.text(raw.pointee.binary_checksum, "temporal.api.workflowservice.v1.PollWorkflowTaskQueueRequest.binary_checksum"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workerInstanceKey.isEmpty { writer.text(8, self.workerInstanceKey) }
         if !self.deploymentOptions.isEmpty { writer.bytes(6, self.deploymentOptions) }
@@ -806,8 +815,8 @@ extension Temporal {
     public struct PollWorkflowTaskQueueResponse: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var taskToken: [UInt8]
-            @usableFromInline var workflowExecution: Temporal.WorkflowExecution?
-            @usableFromInline var workflowType: Temporal.WorkflowType?
+            @usableFromInline var workflowExecution: Optional<Temporal.WorkflowExecution>
+            @usableFromInline var workflowType: Optional<Temporal.WorkflowType>
             @usableFromInline var previousStartedEventID: Int64
             @usableFromInline var startedEventID: Int64
             @usableFromInline var attempt: Int32
@@ -815,12 +824,12 @@ extension Temporal {
             @usableFromInline var history: [UInt8]
             @usableFromInline var nextPageToken: [UInt8]
             @usableFromInline var query: [UInt8]
-            @usableFromInline var workflowExecutionTaskQueue: Temporal.TaskQueue?
-            @usableFromInline var scheduledTime: Temporal.Timestamp?
-            @usableFromInline var startedTime: Temporal.Timestamp?
+            @usableFromInline var workflowExecutionTaskQueue: Optional<Temporal.TaskQueue>
+            @usableFromInline var scheduledTime: Optional<Temporal.Timestamp>
+            @usableFromInline var startedTime: Optional<Temporal.Timestamp>
             @usableFromInline var queries: [String: [UInt8]]
             @usableFromInline var messages: [Temporal.Message]
-            @usableFromInline var pollerScalingDecision: Temporal.PollerScalingDecision?
+            @usableFromInline var pollerScalingDecision: Optional<Temporal.PollerScalingDecision>
             init(taskToken: [UInt8], workflowExecution: Temporal.WorkflowExecution?, workflowType: Temporal.WorkflowType?, previousStartedEventID: Int64, startedEventID: Int64, attempt: Int32, backlogCountHint: Int64, history: [UInt8], nextPageToken: [UInt8], query: [UInt8], workflowExecutionTaskQueue: Temporal.TaskQueue?, scheduledTime: Temporal.Timestamp?, startedTime: Temporal.Timestamp?, queries: [String: [UInt8]], messages: [Temporal.Message], pollerScalingDecision: Temporal.PollerScalingDecision?) {
                 self.taskToken = taskToken
                 self.workflowExecution = workflowExecution
@@ -949,6 +958,7 @@ extension Temporal.PollWorkflowTaskQueueResponse: ProtobufMessage {
             pollerScalingDecision: try FieldReader.message(raw.pointee.poller_scaling_decision))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.pollerScalingDecision { do { let mark = writer.count; value.write(to: &writer); writer.header(16, since: mark) } }
         for element in self.messages.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(15, since: mark) } }
@@ -975,17 +985,17 @@ extension Temporal {
             @usableFromInline var taskToken: [UInt8]
             @usableFromInline var commands: [Temporal.Command]
             @usableFromInline var identity: String
-            @usableFromInline var stickyAttributes: Temporal.StickyExecutionAttributes?
+            @usableFromInline var stickyAttributes: Optional<Temporal.StickyExecutionAttributes>
             @usableFromInline var returnNewWorkflowTask: Bool
             @usableFromInline var forceCreateNewWorkflowTask: Bool
             @usableFromInline var binaryChecksum: String
             @usableFromInline var queryResults: [String: Temporal.WorkflowQueryResult]
             @usableFromInline var namespace: String
-            @usableFromInline var workerVersionStamp: Temporal.WorkerVersionStamp?
+            @usableFromInline var workerVersionStamp: Optional<Temporal.WorkerVersionStamp>
             @usableFromInline var messages: [Temporal.Message]
             @usableFromInline var sdkMetadata: [UInt8]
             @usableFromInline var meteringMetadata: [UInt8]
-            @usableFromInline var capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?
+            @usableFromInline var capabilities: Optional<Temporal.RespondWorkflowTaskCompletedRequest.Capabilities>
             @usableFromInline var versioningBehavior: Temporal.VersioningBehavior
             @usableFromInline var deploymentOptions: [UInt8]
             init(taskToken: [UInt8], commands: [Temporal.Command], identity: String, stickyAttributes: Temporal.StickyExecutionAttributes?, returnNewWorkflowTask: Bool, forceCreateNewWorkflowTask: Bool, binaryChecksum: String, queryResults: [String: Temporal.WorkflowQueryResult], namespace: String, workerVersionStamp: Temporal.WorkerVersionStamp?, messages: [Temporal.Message], sdkMetadata: [UInt8], meteringMetadata: [UInt8], capabilities: Temporal.RespondWorkflowTaskCompletedRequest.Capabilities?, versioningBehavior: Temporal.VersioningBehavior, deploymentOptions: [UInt8]) {
@@ -1116,6 +1126,7 @@ extension Temporal.RespondWorkflowTaskCompletedRequest: ProtobufMessage {
             deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.deploymentOptions.isEmpty { writer.bytes(17, self.deploymentOptions) }
         if self.versioningBehavior.rawValue != 0 { writer.varint(16, UInt64(truncatingIfNeeded: self.versioningBehavior.rawValue)) }
@@ -1155,6 +1166,7 @@ extension Temporal.RespondWorkflowTaskCompletedRequest.Capabilities: ProtobufMap
             discardSpeculativeWorkflowTaskWithEvents: raw.pointee.discard_speculative_workflow_task_with_events != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.discardSpeculativeWorkflowTaskWithEvents { writer.varint(1, self.discardSpeculativeWorkflowTaskWithEvents ? 1 : 0) }
     }
@@ -1162,7 +1174,7 @@ extension Temporal.RespondWorkflowTaskCompletedRequest.Capabilities: ProtobufMap
 
 extension Temporal {
     public struct RespondWorkflowTaskCompletedResponse: ComparedByEncoding {
-        public var workflowTask: Temporal.PollWorkflowTaskQueueResponse?
+        public var workflowTask: Optional<Temporal.PollWorkflowTaskQueueResponse>
         public var activityTasks: [Temporal.PollActivityTaskQueueResponse]
         public var resetHistoryEventID: Int64
 
@@ -1194,6 +1206,7 @@ extension Temporal.RespondWorkflowTaskCompletedResponse: ProtobufMessage {
             resetHistoryEventID: raw.pointee.reset_history_event_id)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.resetHistoryEventID != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.resetHistoryEventID)) }
         for element in self.activityTasks.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
@@ -1209,7 +1222,7 @@ extension Temporal {
         public var identity: String
         public var binaryChecksum: String
         public var namespace: String
-        public var workerVersion: Temporal.WorkerVersionStamp?
+        public var workerVersion: Optional<Temporal.WorkerVersionStamp>
 
         public init(taskToken: [UInt8] = [], cause: Temporal.WorkflowTaskFailedCause = .unspecified, failure: [UInt8] = [], identity: String = "", binaryChecksum: String = "", namespace: String = "", workerVersion: Temporal.WorkerVersionStamp? = nil) {
             self.taskToken = taskToken
@@ -1247,6 +1260,7 @@ extension Temporal.RespondWorkflowTaskFailedRequest: ProtobufMessage {
             workerVersion: try FieldReader.message(raw.pointee.worker_version))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.workerVersion { do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) } }
         if !self.namespace.isEmpty { writer.text(6, self.namespace) }
@@ -1282,6 +1296,7 @@ extension Temporal.RespondWorkflowTaskFailedResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -1290,9 +1305,9 @@ extension Temporal {
     public struct PollActivityTaskQueueRequest: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var namespace: String
-            @usableFromInline var taskQueue: Temporal.TaskQueue?
+            @usableFromInline var taskQueue: Optional<Temporal.TaskQueue>
             @usableFromInline var identity: String
-            @usableFromInline var taskQueueMetadata: Temporal.TaskQueueMetadata?
+            @usableFromInline var taskQueueMetadata: Optional<Temporal.TaskQueueMetadata>
             @usableFromInline var workerInstanceKey: String
             @usableFromInline var workerVersionCapabilities: [UInt8]
             @usableFromInline var deploymentOptions: [UInt8]
@@ -1370,6 +1385,7 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
             deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workerInstanceKey.isEmpty { writer.text(8, self.workerInstanceKey) }
         if !self.deploymentOptions.isEmpty { writer.bytes(6, self.deploymentOptions) }
@@ -1383,51 +1399,145 @@ extension Temporal.PollActivityTaskQueueRequest: ProtobufMessage {
 
 extension Temporal {
     public struct PollActivityTaskQueueResponse: ComparedByEncoding {
-        public var taskToken: [UInt8]
-        public var workflowNamespace: String
-        public var workflowType: Temporal.WorkflowType?
-        public var workflowExecution: Temporal.WorkflowExecution?
-        public var activityType: Temporal.ActivityType?
-        public var activityID: String
-        public var header: [UInt8]
-        public var input: [UInt8]
-        public var heartbeatDetails: [UInt8]
-        public var scheduledTime: Temporal.Timestamp?
-        public var currentAttemptScheduledTime: Temporal.Timestamp?
-        public var startedTime: Temporal.Timestamp?
-        public var attempt: Int32
-        public var scheduleToCloseTimeout: Temporal.Duration?
-        public var startToCloseTimeout: Temporal.Duration?
-        public var heartbeatTimeout: Temporal.Duration?
-        public var retryPolicy: Temporal.RetryPolicy?
-        public var priority: [UInt8]
-        public var activityRunID: String
-        public var propagatedNexusSerializationContext: [UInt8]
-        public var pollerScalingDecision: Temporal.PollerScalingDecision?
+        @usableFromInline final class Fields: @unchecked Sendable {
+            @usableFromInline var taskToken: [UInt8]
+            @usableFromInline var workflowNamespace: String
+            @usableFromInline var workflowType: Optional<Temporal.WorkflowType>
+            @usableFromInline var workflowExecution: Optional<Temporal.WorkflowExecution>
+            @usableFromInline var activityType: Optional<Temporal.ActivityType>
+            @usableFromInline var activityID: String
+            @usableFromInline var header: [UInt8]
+            @usableFromInline var input: [UInt8]
+            @usableFromInline var heartbeatDetails: [UInt8]
+            @usableFromInline var scheduledTime: Optional<Temporal.Timestamp>
+            @usableFromInline var currentAttemptScheduledTime: Optional<Temporal.Timestamp>
+            @usableFromInline var startedTime: Optional<Temporal.Timestamp>
+            @usableFromInline var attempt: Int32
+            @usableFromInline var scheduleToCloseTimeout: Optional<Temporal.Duration>
+            @usableFromInline var startToCloseTimeout: Optional<Temporal.Duration>
+            @usableFromInline var heartbeatTimeout: Optional<Temporal.Duration>
+            @usableFromInline var retryPolicy: Optional<Temporal.RetryPolicy>
+            @usableFromInline var priority: [UInt8]
+            @usableFromInline var activityRunID: String
+            @usableFromInline var propagatedNexusSerializationContext: [UInt8]
+            @usableFromInline var pollerScalingDecision: Optional<Temporal.PollerScalingDecision>
+            init(taskToken: [UInt8], workflowNamespace: String, workflowType: Temporal.WorkflowType?, workflowExecution: Temporal.WorkflowExecution?, activityType: Temporal.ActivityType?, activityID: String, header: [UInt8], input: [UInt8], heartbeatDetails: [UInt8], scheduledTime: Temporal.Timestamp?, currentAttemptScheduledTime: Temporal.Timestamp?, startedTime: Temporal.Timestamp?, attempt: Int32, scheduleToCloseTimeout: Temporal.Duration?, startToCloseTimeout: Temporal.Duration?, heartbeatTimeout: Temporal.Duration?, retryPolicy: Temporal.RetryPolicy?, priority: [UInt8], activityRunID: String, propagatedNexusSerializationContext: [UInt8], pollerScalingDecision: Temporal.PollerScalingDecision?) {
+                self.taskToken = taskToken
+                self.workflowNamespace = workflowNamespace
+                self.workflowType = workflowType
+                self.workflowExecution = workflowExecution
+                self.activityType = activityType
+                self.activityID = activityID
+                self.header = header
+                self.input = input
+                self.heartbeatDetails = heartbeatDetails
+                self.scheduledTime = scheduledTime
+                self.currentAttemptScheduledTime = currentAttemptScheduledTime
+                self.startedTime = startedTime
+                self.attempt = attempt
+                self.scheduleToCloseTimeout = scheduleToCloseTimeout
+                self.startToCloseTimeout = startToCloseTimeout
+                self.heartbeatTimeout = heartbeatTimeout
+                self.retryPolicy = retryPolicy
+                self.priority = priority
+                self.activityRunID = activityRunID
+                self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
+                self.pollerScalingDecision = pollerScalingDecision
+            }
+        }
+
+        @usableFromInline var _fields: Fields
+        @inlinable public var taskToken: [UInt8] {
+            _read { yield _fields.taskToken }
+            _modify { _own(); yield &_fields.taskToken }
+        }
+        @inlinable public var workflowNamespace: String {
+            _read { yield _fields.workflowNamespace }
+            _modify { _own(); yield &_fields.workflowNamespace }
+        }
+        @inlinable public var workflowType: Temporal.WorkflowType? {
+            _read { yield _fields.workflowType }
+            _modify { _own(); yield &_fields.workflowType }
+        }
+        @inlinable public var workflowExecution: Temporal.WorkflowExecution? {
+            _read { yield _fields.workflowExecution }
+            _modify { _own(); yield &_fields.workflowExecution }
+        }
+        @inlinable public var activityType: Temporal.ActivityType? {
+            _read { yield _fields.activityType }
+            _modify { _own(); yield &_fields.activityType }
+        }
+        @inlinable public var activityID: String {
+            _read { yield _fields.activityID }
+            _modify { _own(); yield &_fields.activityID }
+        }
+        @inlinable public var header: [UInt8] {
+            _read { yield _fields.header }
+            _modify { _own(); yield &_fields.header }
+        }
+        @inlinable public var input: [UInt8] {
+            _read { yield _fields.input }
+            _modify { _own(); yield &_fields.input }
+        }
+        @inlinable public var heartbeatDetails: [UInt8] {
+            _read { yield _fields.heartbeatDetails }
+            _modify { _own(); yield &_fields.heartbeatDetails }
+        }
+        @inlinable public var scheduledTime: Temporal.Timestamp? {
+            _read { yield _fields.scheduledTime }
+            _modify { _own(); yield &_fields.scheduledTime }
+        }
+        @inlinable public var currentAttemptScheduledTime: Temporal.Timestamp? {
+            _read { yield _fields.currentAttemptScheduledTime }
+            _modify { _own(); yield &_fields.currentAttemptScheduledTime }
+        }
+        @inlinable public var startedTime: Temporal.Timestamp? {
+            _read { yield _fields.startedTime }
+            _modify { _own(); yield &_fields.startedTime }
+        }
+        @inlinable public var attempt: Int32 {
+            _read { yield _fields.attempt }
+            _modify { _own(); yield &_fields.attempt }
+        }
+        @inlinable public var scheduleToCloseTimeout: Temporal.Duration? {
+            _read { yield _fields.scheduleToCloseTimeout }
+            _modify { _own(); yield &_fields.scheduleToCloseTimeout }
+        }
+        @inlinable public var startToCloseTimeout: Temporal.Duration? {
+            _read { yield _fields.startToCloseTimeout }
+            _modify { _own(); yield &_fields.startToCloseTimeout }
+        }
+        @inlinable public var heartbeatTimeout: Temporal.Duration? {
+            _read { yield _fields.heartbeatTimeout }
+            _modify { _own(); yield &_fields.heartbeatTimeout }
+        }
+        @inlinable public var retryPolicy: Temporal.RetryPolicy? {
+            _read { yield _fields.retryPolicy }
+            _modify { _own(); yield &_fields.retryPolicy }
+        }
+        @inlinable public var priority: [UInt8] {
+            _read { yield _fields.priority }
+            _modify { _own(); yield &_fields.priority }
+        }
+        @inlinable public var activityRunID: String {
+            _read { yield _fields.activityRunID }
+            _modify { _own(); yield &_fields.activityRunID }
+        }
+        @inlinable public var propagatedNexusSerializationContext: [UInt8] {
+            _read { yield _fields.propagatedNexusSerializationContext }
+            _modify { _own(); yield &_fields.propagatedNexusSerializationContext }
+        }
+        @inlinable public var pollerScalingDecision: Temporal.PollerScalingDecision? {
+            _read { yield _fields.pollerScalingDecision }
+            _modify { _own(); yield &_fields.pollerScalingDecision }
+        }
 
         public init(taskToken: [UInt8] = [], workflowNamespace: String = "", workflowType: Temporal.WorkflowType? = nil, workflowExecution: Temporal.WorkflowExecution? = nil, activityType: Temporal.ActivityType? = nil, activityID: String = "", header: [UInt8] = [], input: [UInt8] = [], heartbeatDetails: [UInt8] = [], scheduledTime: Temporal.Timestamp? = nil, currentAttemptScheduledTime: Temporal.Timestamp? = nil, startedTime: Temporal.Timestamp? = nil, attempt: Int32 = 0, scheduleToCloseTimeout: Temporal.Duration? = nil, startToCloseTimeout: Temporal.Duration? = nil, heartbeatTimeout: Temporal.Duration? = nil, retryPolicy: Temporal.RetryPolicy? = nil, priority: [UInt8] = [], activityRunID: String = "", propagatedNexusSerializationContext: [UInt8] = [], pollerScalingDecision: Temporal.PollerScalingDecision? = nil) {
-            self.taskToken = taskToken
-            self.workflowNamespace = workflowNamespace
-            self.workflowType = workflowType
-            self.workflowExecution = workflowExecution
-            self.activityType = activityType
-            self.activityID = activityID
-            self.header = header
-            self.input = input
-            self.heartbeatDetails = heartbeatDetails
-            self.scheduledTime = scheduledTime
-            self.currentAttemptScheduledTime = currentAttemptScheduledTime
-            self.startedTime = startedTime
-            self.attempt = attempt
-            self.scheduleToCloseTimeout = scheduleToCloseTimeout
-            self.startToCloseTimeout = startToCloseTimeout
-            self.heartbeatTimeout = heartbeatTimeout
-            self.retryPolicy = retryPolicy
-            self.priority = priority
-            self.activityRunID = activityRunID
-            self.propagatedNexusSerializationContext = propagatedNexusSerializationContext
-            self.pollerScalingDecision = pollerScalingDecision
+            _fields = Fields(taskToken: taskToken, workflowNamespace: workflowNamespace, workflowType: workflowType, workflowExecution: workflowExecution, activityType: activityType, activityID: activityID, header: header, input: input, heartbeatDetails: heartbeatDetails, scheduledTime: scheduledTime, currentAttemptScheduledTime: currentAttemptScheduledTime, startedTime: startedTime, attempt: attempt, scheduleToCloseTimeout: scheduleToCloseTimeout, startToCloseTimeout: startToCloseTimeout, heartbeatTimeout: heartbeatTimeout, retryPolicy: retryPolicy, priority: priority, activityRunID: activityRunID, propagatedNexusSerializationContext: propagatedNexusSerializationContext, pollerScalingDecision: pollerScalingDecision)
         }
+
+        @inlinable @inline(__always) mutating func _own() { if !isKnownUniquelyReferenced(&_fields) { _copy() } }
+        @usableFromInline @inline(never) mutating func _copy() { _fields = Fields(taskToken: _fields.taskToken, workflowNamespace: _fields.workflowNamespace, workflowType: _fields.workflowType, workflowExecution: _fields.workflowExecution, activityType: _fields.activityType, activityID: _fields.activityID, header: _fields.header, input: _fields.input, heartbeatDetails: _fields.heartbeatDetails, scheduledTime: _fields.scheduledTime, currentAttemptScheduledTime: _fields.currentAttemptScheduledTime, startedTime: _fields.startedTime, attempt: _fields.attempt, scheduleToCloseTimeout: _fields.scheduleToCloseTimeout, startToCloseTimeout: _fields.startToCloseTimeout, heartbeatTimeout: _fields.heartbeatTimeout, retryPolicy: _fields.retryPolicy, priority: _fields.priority, activityRunID: _fields.activityRunID, propagatedNexusSerializationContext: _fields.propagatedNexusSerializationContext, pollerScalingDecision: _fields.pollerScalingDecision) }
     }
 }
 
@@ -1469,6 +1579,7 @@ extension Temporal.PollActivityTaskQueueResponse: ProtobufMessage {
             pollerScalingDecision: try FieldReader.message(raw.pointee.poller_scaling_decision))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(23, self.propagatedNexusSerializationContext) }
         if !self.activityRunID.isEmpty { writer.text(20, self.activityRunID) }
@@ -1531,6 +1642,7 @@ extension Temporal.RecordActivityTaskHeartbeatRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RecordActivityTaskHeartbeatRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
         if !self.identity.isEmpty { writer.text(3, self.identity) }
@@ -1573,6 +1685,7 @@ extension Temporal.RecordActivityTaskHeartbeatResponse: ProtobufMessage {
             activityReset: raw.pointee.activity_reset != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.activityReset { writer.varint(3, self.activityReset ? 1 : 0) }
         if self.activityPaused { writer.varint(2, self.activityPaused ? 1 : 0) }
@@ -1623,6 +1736,7 @@ extension Temporal.RecordActivityTaskHeartbeatByIdRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RecordActivityTaskHeartbeatByIdRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(6, self.identity) }
         if !self.details.isEmpty { writer.bytes(5, self.details) }
@@ -1667,6 +1781,7 @@ extension Temporal.RecordActivityTaskHeartbeatByIdResponse: ProtobufMessage {
             activityReset: raw.pointee.activity_reset != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.activityReset { writer.varint(3, self.activityReset ? 1 : 0) }
         if self.activityPaused { writer.varint(2, self.activityPaused ? 1 : 0) }
@@ -1711,6 +1826,7 @@ extension Temporal.RespondActivityTaskCompletedRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondActivityTaskCompletedRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
         if !self.identity.isEmpty { writer.text(3, self.identity) }
@@ -1743,6 +1859,7 @@ extension Temporal.RespondActivityTaskCompletedResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -1790,6 +1907,7 @@ extension Temporal.RespondActivityTaskCompletedByIdRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RespondActivityTaskCompletedByIdRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(6, self.identity) }
         if !self.result.isEmpty { writer.bytes(5, self.result) }
@@ -1824,6 +1942,7 @@ extension Temporal.RespondActivityTaskCompletedByIdResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -1868,6 +1987,7 @@ extension Temporal.RespondActivityTaskFailedRequest: ProtobufMessage {
             lastHeartbeatDetails: FieldReader.bytes(raw.pointee.last_heartbeat_details))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.lastHeartbeatDetails.isEmpty { writer.bytes(5, self.lastHeartbeatDetails) }
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
@@ -1906,6 +2026,7 @@ extension Temporal.RespondActivityTaskFailedResponse: ProtobufMessage {
             failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.failures.reversed() { writer.bytes(1, element) }
     }
@@ -1957,6 +2078,7 @@ extension Temporal.RespondActivityTaskFailedByIdRequest: ProtobufMessage {
             lastHeartbeatDetails: FieldReader.bytes(raw.pointee.last_heartbeat_details))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.lastHeartbeatDetails.isEmpty { writer.bytes(7, self.lastHeartbeatDetails) }
         if !self.identity.isEmpty { writer.text(6, self.identity) }
@@ -1997,6 +2119,7 @@ extension Temporal.RespondActivityTaskFailedByIdResponse: ProtobufMessage {
             failures: try FieldReader.list(raw.pointee.n_failures, raw.pointee.failures) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.failures.reversed() { writer.bytes(1, element) }
     }
@@ -2039,6 +2162,7 @@ extension Temporal.RespondActivityTaskCanceledRequest: ProtobufMessage {
             namespace: try FieldReader.text(raw.pointee.namespace_, "temporal.api.workflowservice.v1.RespondActivityTaskCanceledRequest.namespace"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.namespace.isEmpty { writer.text(4, self.namespace) }
         if !self.identity.isEmpty { writer.text(3, self.identity) }
@@ -2071,6 +2195,7 @@ extension Temporal.RespondActivityTaskCanceledResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2118,6 +2243,7 @@ extension Temporal.RespondActivityTaskCanceledByIdRequest: ProtobufMessage {
             identity: try FieldReader.text(raw.pointee.identity, "temporal.api.workflowservice.v1.RespondActivityTaskCanceledByIdRequest.identity"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(6, self.identity) }
         if !self.details.isEmpty { writer.bytes(5, self.details) }
@@ -2152,6 +2278,7 @@ extension Temporal.RespondActivityTaskCanceledByIdResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2159,7 +2286,7 @@ extension Temporal.RespondActivityTaskCanceledByIdResponse: ProtobufMessage {
 extension Temporal {
     public struct RequestCancelWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var identity: String
         public var requestID: String
         public var firstExecutionRunID: String
@@ -2202,6 +2329,7 @@ extension Temporal.RequestCancelWorkflowExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.links.reversed() { writer.bytes(7, element) }
         if !self.reason.isEmpty { writer.text(6, self.reason) }
@@ -2237,6 +2365,7 @@ extension Temporal.RequestCancelWorkflowExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2245,7 +2374,7 @@ extension Temporal {
     public struct SignalWorkflowExecutionRequest: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var namespace: String
-            @usableFromInline var workflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var workflowExecution: Optional<Temporal.WorkflowExecution>
             @usableFromInline var signalName: String
             @usableFromInline var input: [UInt8]
             @usableFromInline var identity: String
@@ -2332,6 +2461,7 @@ extension Temporal.SignalWorkflowExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.links.reversed() { writer.bytes(10, element) }
         if !self.header.isEmpty { writer.bytes(8, self.header) }
@@ -2346,7 +2476,7 @@ extension Temporal.SignalWorkflowExecutionRequest: ProtobufMessage {
 
 extension Temporal {
     public struct SignalWorkflowExecutionResponse: ComparedByEncoding {
-        public var link: Temporal.Link?
+        public var link: Optional<Temporal.Link>
 
         public init(link: Temporal.Link? = nil) {
             self.link = link
@@ -2372,6 +2502,7 @@ extension Temporal.SignalWorkflowExecutionResponse: ProtobufMessage {
             link: try FieldReader.message(raw.pointee.link))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -2380,7 +2511,7 @@ extension Temporal.SignalWorkflowExecutionResponse: ProtobufMessage {
 extension Temporal {
     public struct TerminateWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var reason: String
         public var details: [UInt8]
         public var identity: String
@@ -2423,6 +2554,7 @@ extension Temporal.TerminateWorkflowExecutionRequest: ProtobufMessage {
             links: try FieldReader.list(raw.pointee.n_links, raw.pointee.links) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.links.reversed() { writer.bytes(7, element) }
         if !self.firstExecutionRunID.isEmpty { writer.text(6, self.firstExecutionRunID) }
@@ -2458,6 +2590,7 @@ extension Temporal.TerminateWorkflowExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2505,6 +2638,7 @@ extension Temporal.PauseWorkflowExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.PauseWorkflowExecutionRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(6, self.requestID) }
         if !self.reason.isEmpty { writer.text(5, self.reason) }
@@ -2539,6 +2673,7 @@ extension Temporal.PauseWorkflowExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2586,6 +2721,7 @@ extension Temporal.UnpauseWorkflowExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.UnpauseWorkflowExecutionRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(6, self.requestID) }
         if !self.reason.isEmpty { writer.text(5, self.reason) }
@@ -2620,6 +2756,7 @@ extension Temporal.UnpauseWorkflowExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2655,6 +2792,7 @@ extension Temporal.ListWorkflowExecutionsResponse: ProtobufMessage {
             nextPageToken: FieldReader.bytes(raw.pointee.next_page_token))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.nextPageToken.isEmpty { writer.bytes(2, self.nextPageToken) }
         for element in self.executions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
@@ -2704,6 +2842,7 @@ extension Temporal.RespondQueryTaskCompletedRequest: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(7, self.failure) }
         if !self.namespace.isEmpty { writer.text(6, self.namespace) }
@@ -2738,6 +2877,7 @@ extension Temporal.RespondQueryTaskCompletedResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2745,7 +2885,7 @@ extension Temporal.RespondQueryTaskCompletedResponse: ProtobufMessage {
 extension Temporal {
     public struct ResetStickyTaskQueueRequest: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
+        public var execution: Optional<Temporal.WorkflowExecution>
 
         public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil) {
             self.namespace = namespace
@@ -2773,6 +2913,7 @@ extension Temporal.ResetStickyTaskQueueRequest: ProtobufMessage {
             execution: try FieldReader.message(raw.pointee.execution))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.execution { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -2803,6 +2944,7 @@ extension Temporal.ResetStickyTaskQueueResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2856,6 +2998,7 @@ extension Temporal.ShutdownWorkerRequest: ProtobufMessage {
             taskQueueTypes: try FieldReader.list(raw.pointee.n_task_queue_types, raw.pointee.task_queue_types) { (element) throws(DecodingFailure) in Temporal.TaskQueueType(rawValue: Int32(truncatingIfNeeded: element.rawValue)) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.taskQueueTypes.isEmpty { let mark = writer.count; for element in self.taskQueueTypes.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(8, since: mark) }
         if !self.taskQueue.isEmpty { writer.text(7, self.taskQueue) }
@@ -2892,6 +3035,7 @@ extension Temporal.ShutdownWorkerResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2927,6 +3071,7 @@ extension Temporal.RecordWorkerHeartbeatRequest: ProtobufMessage {
             workerHeartbeat: try FieldReader.list(raw.pointee.n_worker_heartbeat, raw.pointee.worker_heartbeat) { (element) throws(DecodingFailure) in FieldReader.bytes(element) })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.workerHeartbeat.reversed() { writer.bytes(3, element) }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -2957,6 +3102,7 @@ extension Temporal.RecordWorkerHeartbeatResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -2964,8 +3110,8 @@ extension Temporal.RecordWorkerHeartbeatResponse: ProtobufMessage {
 extension Temporal {
     public struct QueryWorkflowRequest: ComparedByEncoding {
         public var namespace: String
-        public var execution: Temporal.WorkflowExecution?
-        public var query: Temporal.WorkflowQuery?
+        public var execution: Optional<Temporal.WorkflowExecution>
+        public var query: Optional<Temporal.WorkflowQuery>
         public var queryRejectCondition: Temporal.QueryRejectCondition
 
         public init(namespace: String = "", execution: Temporal.WorkflowExecution? = nil, query: Temporal.WorkflowQuery? = nil, queryRejectCondition: Temporal.QueryRejectCondition = .unspecified) {
@@ -2998,6 +3144,7 @@ extension Temporal.QueryWorkflowRequest: ProtobufMessage {
             queryRejectCondition: Temporal.QueryRejectCondition(rawValue: Int32(truncatingIfNeeded: raw.pointee.query_reject_condition.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.queryRejectCondition.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.queryRejectCondition.rawValue)) }
         if let value = self.query { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -3009,8 +3156,8 @@ extension Temporal.QueryWorkflowRequest: ProtobufMessage {
 extension Temporal {
     public struct QueryWorkflowResponse: ComparedByEncoding {
         public var queryResult: [UInt8]
-        public var queryRejected: Temporal.QueryRejected?
-        public var link: Temporal.Link?
+        public var queryRejected: Optional<Temporal.QueryRejected>
+        public var link: Optional<Temporal.Link>
 
         public init(queryResult: [UInt8] = [], queryRejected: Temporal.QueryRejected? = nil, link: Temporal.Link? = nil) {
             self.queryResult = queryResult
@@ -3040,6 +3187,7 @@ extension Temporal.QueryWorkflowResponse: ProtobufMessage {
             link: try FieldReader.message(raw.pointee.link))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if let value = self.queryRejected { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -3051,7 +3199,7 @@ extension Temporal {
     public struct PollNexusTaskQueueRequest: ComparedByEncoding {
         public var namespace: String
         public var identity: String
-        public var taskQueue: Temporal.TaskQueue?
+        public var taskQueue: Optional<Temporal.TaskQueue>
         public var workerInstanceKey: String
         public var workerHeartbeat: [[UInt8]]
         public var workerVersionCapabilities: [UInt8]
@@ -3093,6 +3241,7 @@ extension Temporal.PollNexusTaskQueueRequest: ProtobufMessage {
             deploymentOptions: FieldReader.bytes(raw.pointee.deployment_options))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.workerInstanceKey.isEmpty { writer.text(8, self.workerInstanceKey) }
         for element in self.workerHeartbeat.reversed() { writer.bytes(7, element) }
@@ -3107,8 +3256,8 @@ extension Temporal.PollNexusTaskQueueRequest: ProtobufMessage {
 extension Temporal {
     public struct PollNexusTaskQueueResponse: ComparedByEncoding {
         public var taskToken: [UInt8]
-        public var request: Temporal.NexusRequest?
-        public var pollerScalingDecision: Temporal.PollerScalingDecision?
+        public var request: Optional<Temporal.NexusRequest>
+        public var pollerScalingDecision: Optional<Temporal.PollerScalingDecision>
 
         public init(taskToken: [UInt8] = [], request: Temporal.NexusRequest? = nil, pollerScalingDecision: Temporal.PollerScalingDecision? = nil) {
             self.taskToken = taskToken
@@ -3138,6 +3287,7 @@ extension Temporal.PollNexusTaskQueueResponse: ProtobufMessage {
             pollerScalingDecision: try FieldReader.message(raw.pointee.poller_scaling_decision))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.pollerScalingDecision { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
         if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) } }
@@ -3150,7 +3300,7 @@ extension Temporal {
         public var namespace: String
         public var identity: String
         public var taskToken: [UInt8]
-        public var response: Temporal.NexusResponse?
+        public var response: Optional<Temporal.NexusResponse>
 
         public init(namespace: String = "", identity: String = "", taskToken: [UInt8] = [], response: Temporal.NexusResponse? = nil) {
             self.namespace = namespace
@@ -3182,6 +3332,7 @@ extension Temporal.RespondNexusTaskCompletedRequest: ProtobufMessage {
             response: try FieldReader.message(raw.pointee.response))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.response { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if !self.taskToken.isEmpty { writer.bytes(3, self.taskToken) }
@@ -3214,6 +3365,7 @@ extension Temporal.RespondNexusTaskCompletedResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -3223,7 +3375,7 @@ extension Temporal {
         public var namespace: String
         public var identity: String
         public var taskToken: [UInt8]
-        public var error: Temporal.HandlerError?
+        public var error: Optional<Temporal.HandlerError>
         public var failure: [UInt8]
 
         public init(namespace: String = "", identity: String = "", taskToken: [UInt8] = [], error: Temporal.HandlerError? = nil, failure: [UInt8] = []) {
@@ -3258,6 +3410,7 @@ extension Temporal.RespondNexusTaskFailedRequest: ProtobufMessage {
             failure: FieldReader.bytes(raw.pointee.failure))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.failure.isEmpty { writer.bytes(5, self.failure) }
         if let value = self.error { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -3291,6 +3444,7 @@ extension Temporal.RespondNexusTaskFailedResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -3299,10 +3453,10 @@ extension Temporal {
     public struct UpdateWorkflowExecutionRequest: ComparedByEncoding {
         @usableFromInline final class Fields: @unchecked Sendable {
             @usableFromInline var namespace: String
-            @usableFromInline var workflowExecution: Temporal.WorkflowExecution?
+            @usableFromInline var workflowExecution: Optional<Temporal.WorkflowExecution>
             @usableFromInline var firstExecutionRunID: String
-            @usableFromInline var waitPolicy: Temporal.WaitPolicy?
-            @usableFromInline var request: Temporal.Request?
+            @usableFromInline var waitPolicy: Optional<Temporal.WaitPolicy>
+            @usableFromInline var request: Optional<Temporal.Request>
             init(namespace: String, workflowExecution: Temporal.WorkflowExecution?, firstExecutionRunID: String, waitPolicy: Temporal.WaitPolicy?, request: Temporal.Request?) {
                 self.namespace = namespace
                 self.workflowExecution = workflowExecution
@@ -3365,6 +3519,7 @@ extension Temporal.UpdateWorkflowExecutionRequest: ProtobufMessage {
             request: try FieldReader.message(raw.pointee.request))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.request { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
         if let value = self.waitPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -3376,10 +3531,10 @@ extension Temporal.UpdateWorkflowExecutionRequest: ProtobufMessage {
 
 extension Temporal {
     public struct UpdateWorkflowExecutionResponse: ComparedByEncoding {
-        public var updateRef: Temporal.UpdateRef?
+        public var updateRef: Optional<Temporal.UpdateRef>
         public var outcome: [UInt8]
         public var stage: Temporal.UpdateWorkflowExecutionLifecycleStage
-        public var link: Temporal.Link?
+        public var link: Optional<Temporal.Link>
         public var propagatedNexusSerializationContext: [UInt8]
 
         public init(updateRef: Temporal.UpdateRef? = nil, outcome: [UInt8] = [], stage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified, link: Temporal.Link? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
@@ -3414,6 +3569,7 @@ extension Temporal.UpdateWorkflowExecutionResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(5, self.propagatedNexusSerializationContext) }
         if let value = self.link { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
@@ -3426,9 +3582,9 @@ extension Temporal.UpdateWorkflowExecutionResponse: ProtobufMessage {
 extension Temporal {
     public struct PollWorkflowExecutionUpdateRequest: ComparedByEncoding {
         public var namespace: String
-        public var updateRef: Temporal.UpdateRef?
+        public var updateRef: Optional<Temporal.UpdateRef>
         public var identity: String
-        public var waitPolicy: Temporal.WaitPolicy?
+        public var waitPolicy: Optional<Temporal.WaitPolicy>
 
         public init(namespace: String = "", updateRef: Temporal.UpdateRef? = nil, identity: String = "", waitPolicy: Temporal.WaitPolicy? = nil) {
             self.namespace = namespace
@@ -3460,6 +3616,7 @@ extension Temporal.PollWorkflowExecutionUpdateRequest: ProtobufMessage {
             waitPolicy: try FieldReader.message(raw.pointee.wait_policy))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.waitPolicy { do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) } }
         if !self.identity.isEmpty { writer.text(3, self.identity) }
@@ -3472,7 +3629,7 @@ extension Temporal {
     public struct PollWorkflowExecutionUpdateResponse: ComparedByEncoding {
         public var outcome: [UInt8]
         public var stage: Temporal.UpdateWorkflowExecutionLifecycleStage
-        public var updateRef: Temporal.UpdateRef?
+        public var updateRef: Optional<Temporal.UpdateRef>
         public var propagatedNexusSerializationContext: [UInt8]
 
         public init(outcome: [UInt8] = [], stage: Temporal.UpdateWorkflowExecutionLifecycleStage = .unspecified, updateRef: Temporal.UpdateRef? = nil, propagatedNexusSerializationContext: [UInt8] = []) {
@@ -3505,6 +3662,7 @@ extension Temporal.PollWorkflowExecutionUpdateResponse: ProtobufMessage {
             propagatedNexusSerializationContext: FieldReader.bytes(raw.pointee.propagated_nexus_serialization_context))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.propagatedNexusSerializationContext.isEmpty { writer.bytes(4, self.propagatedNexusSerializationContext) }
         if let value = self.updateRef { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
@@ -3544,6 +3702,7 @@ extension Temporal.ExecuteMultiOperationRequest: ProtobufMessage {
             operations: try FieldReader.list(raw.pointee.n_operations, raw.pointee.operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ExecuteMultiOperationRequest.operations") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.operations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(2, since: mark) } }
         if !self.namespace.isEmpty { writer.text(1, self.namespace) }
@@ -3552,7 +3711,7 @@ extension Temporal.ExecuteMultiOperationRequest: ProtobufMessage {
 
 extension Temporal.ExecuteMultiOperationRequest {
     public struct Operation: Equatable, Sendable {
-        public var operation: Operation?
+        public var operation: Optional<Operation>
 
         public init(operation: Operation? = nil) {
             self.operation = operation
@@ -3576,6 +3735,7 @@ extension Temporal.ExecuteMultiOperationRequest.Operation: ProtobufMapped {
             operation: try Operation.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.operation {
         case .updateWorkflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
@@ -3623,6 +3783,7 @@ extension Temporal.ExecuteMultiOperationResponse: ProtobufMessage {
             responses: try FieldReader.list(raw.pointee.n_responses, raw.pointee.responses) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ExecuteMultiOperationResponse.responses") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.responses.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -3630,7 +3791,7 @@ extension Temporal.ExecuteMultiOperationResponse: ProtobufMessage {
 
 extension Temporal.ExecuteMultiOperationResponse {
     public struct Response: Equatable, Sendable {
-        public var response: Response?
+        public var response: Optional<Response>
 
         public init(response: Response? = nil) {
             self.response = response
@@ -3654,6 +3815,7 @@ extension Temporal.ExecuteMultiOperationResponse.Response: ProtobufMapped {
             response: try Response.load(raw))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self.response {
         case .updateWorkflow(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
@@ -3679,11 +3841,11 @@ extension Temporal {
         public var identity: String
         public var taskQueue: String
         public var taskQueueType: Temporal.TaskQueueType
-        public var updateQueueRateLimit: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate?
-        public var updateFairnessKeyRateLimitDefault: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate?
+        public var updateQueueRateLimit: Optional<Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate>
+        public var updateFairnessKeyRateLimitDefault: Optional<Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate>
         public var setFairnessWeightOverrides: [String: Float]
         public var unsetFairnessWeightOverrides: [String]
-        public var updateQueueConcurrencyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate?
+        public var updateQueueConcurrencyLimit: Optional<Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate>
 
         public init(namespace: String = "", identity: String = "", taskQueue: String = "", taskQueueType: Temporal.TaskQueueType = .unspecified, updateQueueRateLimit: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate? = nil, updateFairnessKeyRateLimitDefault: Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate? = nil, setFairnessWeightOverrides: [String: Float] = [:], unsetFairnessWeightOverrides: [String] = [], updateQueueConcurrencyLimit: Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate? = nil) {
             self.namespace = namespace
@@ -3725,6 +3887,7 @@ extension Temporal.UpdateTaskQueueConfigRequest: ProtobufMessage {
             updateQueueConcurrencyLimit: try FieldReader.message(raw.pointee.update_queue_concurrency_limit))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.updateQueueConcurrencyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
         for element in self.unsetFairnessWeightOverrides.reversed() { writer.text(8, element) }
@@ -3740,7 +3903,7 @@ extension Temporal.UpdateTaskQueueConfigRequest: ProtobufMessage {
 
 extension Temporal.UpdateTaskQueueConfigRequest {
     public struct RateLimitUpdate: Equatable, Sendable {
-        public var rateLimit: Temporal.RateLimit?
+        public var rateLimit: Optional<Temporal.RateLimit>
         public var reason: String
 
         public init(rateLimit: Temporal.RateLimit? = nil, reason: String = "") {
@@ -3760,6 +3923,7 @@ extension Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate: ProtobufMapped 
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.RateLimitUpdate.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(2, self.reason) }
         if let value = self.rateLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -3768,7 +3932,7 @@ extension Temporal.UpdateTaskQueueConfigRequest.RateLimitUpdate: ProtobufMapped 
 
 extension Temporal.UpdateTaskQueueConfigRequest {
     public struct ConcurrencyLimitUpdate: Equatable, Sendable {
-        public var concurrencyLimit: Temporal.ConcurrencyLimit?
+        public var concurrencyLimit: Optional<Temporal.ConcurrencyLimit>
         public var reason: String
 
         public init(concurrencyLimit: Temporal.ConcurrencyLimit? = nil, reason: String = "") {
@@ -3788,6 +3952,7 @@ extension Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate: Protobuf
             reason: try FieldReader.text(raw.pointee.reason, "temporal.api.workflowservice.v1.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate.reason"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.reason.isEmpty { writer.text(2, self.reason) }
         if let value = self.concurrencyLimit { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
@@ -3796,7 +3961,7 @@ extension Temporal.UpdateTaskQueueConfigRequest.ConcurrencyLimitUpdate: Protobuf
 
 extension Temporal {
     public struct UpdateTaskQueueConfigResponse: ComparedByEncoding {
-        public var config: Temporal.TaskQueueConfig?
+        public var config: Optional<Temporal.TaskQueueConfig>
 
         public init(config: Temporal.TaskQueueConfig? = nil) {
             self.config = config
@@ -3822,6 +3987,7 @@ extension Temporal.UpdateTaskQueueConfigResponse: ProtobufMessage {
             config: try FieldReader.message(raw.pointee.config))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.config { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }
@@ -3835,7 +4001,7 @@ extension Temporal {
         public var reason: String
         public var executions: [Temporal.WorkflowExecution]
         public var maxOperationsPerSecond: Float
-        public var operation: Operation?
+        public var operation: Optional<Operation>
         public var targetExecutions: [Temporal.Execution]
 
         public init(namespace: String = "", visibilityQuery: String = "", jobID: String = "", reason: String = "", executions: [Temporal.WorkflowExecution] = [], maxOperationsPerSecond: Float = 0, operation: Operation? = nil, targetExecutions: [Temporal.Execution] = []) {
@@ -3893,6 +4059,7 @@ extension Temporal.StartBatchOperationRequest: ProtobufMessage {
             targetExecutions: try FieldReader.list(raw.pointee.n_target_executions, raw.pointee.target_executions) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.StartBatchOperationRequest.target_executions") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         for element in self.targetExecutions.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(22, since: mark) } }
         switch self.operation {
@@ -3963,6 +4130,7 @@ extension Temporal.StartBatchOperationResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -3970,7 +4138,7 @@ extension Temporal.StartBatchOperationResponse: ProtobufMessage {
 extension Temporal {
     public struct ResetWorkflowExecutionRequest: ComparedByEncoding {
         public var namespace: String
-        public var workflowExecution: Temporal.WorkflowExecution?
+        public var workflowExecution: Optional<Temporal.WorkflowExecution>
         public var reason: String
         public var workflowTaskFinishEventID: Int64
         public var requestID: String
@@ -4019,6 +4187,7 @@ extension Temporal.ResetWorkflowExecutionRequest: ProtobufMessage {
             postResetOperations: try FieldReader.list(raw.pointee.n_post_reset_operations, raw.pointee.post_reset_operations) { (element) throws(DecodingFailure) in try FieldReader.present(element, "temporal.api.workflowservice.v1.ResetWorkflowExecutionRequest.post_reset_operations") })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.identity.isEmpty { writer.text(9, self.identity) }
         for element in self.postResetOperations.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
@@ -4060,6 +4229,7 @@ extension Temporal.ResetWorkflowExecutionResponse: ProtobufMessage {
             runID: try FieldReader.text(raw.pointee.run_id, "temporal.api.workflowservice.v1.ResetWorkflowExecutionResponse.run_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.runID.isEmpty { writer.text(1, self.runID) }
     }
@@ -4111,6 +4281,7 @@ extension Temporal.PauseActivityExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.PauseActivityExecutionRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(8, self.requestID) }
         if !self.reason.isEmpty { writer.text(6, self.reason) }
@@ -4146,6 +4317,7 @@ extension Temporal.PauseActivityExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4158,7 +4330,7 @@ extension Temporal {
         public var runID: String
         public var identity: String
         public var reason: String
-        public var jitter: Temporal.Duration?
+        public var jitter: Optional<Temporal.Duration>
         public var requestID: String
 
         public init(namespace: String = "", workflowID: String = "", activityID: String = "", runID: String = "", identity: String = "", reason: String = "", jitter: Temporal.Duration? = nil, requestID: String = "") {
@@ -4199,6 +4371,7 @@ extension Temporal.UnpauseActivityExecutionRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.UnpauseActivityExecutionRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(11, self.requestID) }
         if let value = self.jitter { do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) } }
@@ -4235,6 +4408,7 @@ extension Temporal.UnpauseActivityExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4247,7 +4421,7 @@ extension Temporal {
         public var runID: String
         public var identity: String
         public var keepPaused: Bool
-        public var jitter: Temporal.Duration?
+        public var jitter: Optional<Temporal.Duration>
         public var restoreOriginalOptions: Bool
         public var requestID: String
         public var resetHeartbeat: Bool
@@ -4294,6 +4468,7 @@ extension Temporal.ResetActivityExecutionRequest: ProtobufMessage {
             resetHeartbeat: raw.pointee.reset_heartbeat != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.resetHeartbeat { writer.varint(11, self.resetHeartbeat ? 1 : 0) }
         if !self.requestID.isEmpty { writer.text(10, self.requestID) }
@@ -4332,6 +4507,7 @@ extension Temporal.ResetActivityExecutionResponse: ProtobufMessage {
         self.init()
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
     }
 }
@@ -4343,8 +4519,8 @@ extension Temporal {
         public var activityID: String
         public var runID: String
         public var identity: String
-        public var activityOptions: Temporal.ActivityOptions?
-        public var updateMask: Temporal.FieldMask?
+        public var activityOptions: Optional<Temporal.ActivityOptions>
+        public var updateMask: Optional<Temporal.FieldMask>
         public var restoreOriginal: Bool
         public var requestID: String
 
@@ -4388,6 +4564,7 @@ extension Temporal.UpdateActivityExecutionOptionsRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "temporal.api.workflowservice.v1.UpdateActivityExecutionOptionsRequest.request_id"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.requestID.isEmpty { writer.text(10, self.requestID) }
         if self.restoreOriginal { writer.varint(8, self.restoreOriginal ? 1 : 0) }
@@ -4403,7 +4580,7 @@ extension Temporal.UpdateActivityExecutionOptionsRequest: ProtobufMessage {
 
 extension Temporal {
     public struct UpdateActivityExecutionOptionsResponse: ComparedByEncoding {
-        public var activityOptions: Temporal.ActivityOptions?
+        public var activityOptions: Optional<Temporal.ActivityOptions>
 
         public init(activityOptions: Temporal.ActivityOptions? = nil) {
             self.activityOptions = activityOptions
@@ -4429,6 +4606,7 @@ extension Temporal.UpdateActivityExecutionOptionsResponse: ProtobufMessage {
             activityOptions: try FieldReader.message(raw.pointee.activity_options))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if let value = self.activityOptions { do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) } }
     }

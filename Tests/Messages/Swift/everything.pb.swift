@@ -136,6 +136,7 @@ extension Numbers: ProtobufMessage {
             bools: try FieldReader.list(raw.pointee.n_bools, raw.pointee.bools) { (element) throws(DecodingFailure) in element != 0 })
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.bools.isEmpty { let mark = writer.count; for element in self.bools.reversed() { writer.write(varint: element ? 1 : 0) }; writer.header(33, since: mark) }
         if !self.sfixed64s.isEmpty { let mark = writer.count; for element in self.sfixed64s.reversed() { writer.write(fixed64: UInt64(bitPattern: element)) }; writer.header(32, since: mark) }
@@ -167,13 +168,13 @@ extension Numbers: ProtobufMessage {
 }
 
 public struct Everything: WireMessage {
-    public var numbers: Numbers?
+    public var numbers: Optional<Numbers>
     public var text: String
     public var data: [UInt8]
     public var colour: Everything.Colour
     public var weekday: Weekday
-    public var inner: Everything.Inner?
-    public var imported: Imported?
+    public var inner: Optional<Everything.Inner>
+    public var imported: Optional<Imported>
     public var texts: [String]
     public var datas: [[UInt8]]
     public var colours: [Everything.Colour]
@@ -184,10 +185,10 @@ public struct Everything: WireMessage {
     public var doubleByKey: [Bool: Double]
     public var dataByKey: [UInt64: [UInt8]]
     public var colourByKey: [Int64: Everything.Colour]
-    public var choice: Choice?
-    public var maybeNumber: UInt32?
-    public var perhapsText: String?
-    public var perhapsInner: Everything.Inner?
+    public var choice: Optional<Choice>
+    public var maybeNumber: Optional<UInt32>
+    public var perhapsText: Optional<String>
+    public var perhapsInner: Optional<Everything.Inner>
     /// Declared as a message by whoever sends it; passed on as it came.
     public var untouched: [UInt8]
     /// Names that C and Swift reserve.
@@ -287,6 +288,7 @@ extension Everything: ProtobufMessage {
             far: raw.pointee.far != 0)
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.far { writer.varint(536870911, self.far ? 1 : 0) }
         if self.someCamelCase != 0 { writer.varint(65, UInt64(truncatingIfNeeded: self.someCamelCase)) }
@@ -366,6 +368,7 @@ extension Everything.Inner: ProtobufMapped {
             colour: Everything.Colour(rawValue: Int32(truncatingIfNeeded: raw.pointee.colour.rawValue)))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if self.colour.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.colour.rawValue)) }
         if !self.text.isEmpty { writer.text(1, self.text) }

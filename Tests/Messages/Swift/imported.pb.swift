@@ -58,6 +58,7 @@ extension Imported: ProtobufMessage {
             name: try FieldReader.text(raw.pointee.name, "raftoral.test.Imported.name"))
     }
 
+    @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         if !self.name.isEmpty { writer.text(1, self.name) }
     }

@@ -36,7 +36,7 @@ final class SmallInflater {
         var isDone = false
         // zlib's fast loop needs room for its longest match.
         let capacity = byteCount + 258
-        let message = [UInt8](unsafeUninitializedCapacity: capacity) { target, count in
+        let message = [UInt8](byteCountMax: capacity) { target, count in
             stream.pointee.next_in = UnsafeMutablePointer(
                 mutating: member.assumingMemoryBound(to: UInt8.self).baseAddress)
             stream.pointee.avail_in = UInt32(member.count)

@@ -95,6 +95,8 @@ public final class UnaryCall: ServerCall {
         switch route.policy.need.role {
         // What another node forwards has had its turn there.
         case .peer: proceed()
+        // A caller who is not authenticated yet must not delay those who are.
+        case _ where undecided != nil: proceed()
         case .worker: context.workerRequests.add(new, of: connection)
         default: context.clientRequests.add(new, of: connection)
         }

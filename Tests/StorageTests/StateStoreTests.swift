@@ -52,10 +52,11 @@ final class StateStoreTests: XCTestCase {
         let work = ManualWork()
         let store = try StateFixture.open(FaultDisk(), work)
         var order: [String] = []
-        for _ in 0..<3 { store.read({ _ in }, completion: { _ in order.append("read") }) }
+        let running = [String](repeating: "read", count: StateLimits().fetchCountMax)
+        for _ in 0..<running.count + 2 { store.read({ _ in }, completion: { _ in order.append("read") }) }
         store.apply(StateFixture.batch(5)) { _ in order.append("batch") }
         work.runUntilIdle()
-        XCTAssertEqual(order, ["read", "batch", "read", "read"])
+        XCTAssertEqual(order, running + ["batch", "read", "read"])
     }
 
     func test_theStoreOfAnotherGroupIsRefused() throws {

@@ -33,7 +33,8 @@ final class KnownHeadersTests: XCTestCase {
                     2 * number + 1, isNew ? [0x40, 1, 0x6B, 1, newest] : [0xBE], isContinued: random.next() % 5 == 0)
                 expected.append(String(decoding: [newest], as: UTF8.self))
             }
-            (rig.world.chunkByteCountMax, rig.world.chunkRandom) = (1 + 40 * Int(seed), random)
+            // nghttp2 takes a CONTINUATION that arrives byte by byte for a flood.
+            (rig.world.chunkByteCountMax, rig.world.chunkRandom) = (9 + 40 * Int(seed), random)
             peer.connection.write(sent)
             rig.world.run()
             XCTAssertEqual(seen, expected, "seed \(seed)")

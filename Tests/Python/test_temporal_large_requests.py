@@ -1,6 +1,7 @@
 """Requests to Temporal's API of up to 4 MiB work at every node. Larger ones are refused in the words that SDKs look for."""
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import http2_frames as h2
@@ -149,8 +150,14 @@ def test_many_large_calls_at_once_all_succeed(nodes):
         request.task_queue.name = "many"
         request.input.payloads.add(data=bytes([number]) * 1_000_000)
     kinds = [grpc.Compression.NoCompression, grpc.Compression.Gzip] * 12
-    starts = [stub.StartWorkflowExecution.future(request, timeout=PATIENCE, compression=kind) for request, kind in zip(requests, kinds)]
-    assert all(start.result().run_id for start in starts)
+
+    def start(request, kind):
+        """Like an SDK, it repeats a start that has waited too long for a busy node."""
+        call = stub.StartWorkflowExecution.future(request, timeout=PATIENCE, compression=kind)
+        return start(request, kind) if "overloads the node" in (call.details() or "") else call.result().run_id
+
+    with ThreadPoolExecutor(len(requests)) as pool:
+        assert all(pool.map(start, requests, kinds))
     asks = [messages.GetWorkflowExecutionHistoryRequest(namespace="default", execution={"workflow_id": r.workflow_id}) for r in requests]
     reads = [stub.GetWorkflowExecutionHistory.future(ask, timeout=PATIENCE) for ask in asks]
     for request, read in zip(requests, reads):

@@ -6,7 +6,7 @@ import RaftoralBase
 /// save many small batches that delay. Under large batches they would double the bytes written, and save little.
 struct Prewrites {
     /// The log writes zeros ahead while its recent batches are smaller than this on average.
-    private static let smallBatchByteCount = 4 << 10
+    private static let smallBatchByteCountMax = 4 << 10
 
     private var averageByteCount = 0
     /// The end of the zeros that were last written to the active segment.
@@ -18,7 +18,7 @@ struct Prewrites {
     mutating func range(after batch: Range<UInt64>, byteCountMax: UInt64, fileEnd: UInt64) -> Range<UInt64> {
         averageByteCount += (batch.count - averageByteCount) / 32
         let start = DiskUnit.ceiling(batch.upperBound)
-        guard averageByteCount < Self.smallBatchByteCount, start > end, start < fileEnd else { return 0..<0 }
+        guard averageByteCount < Self.smallBatchByteCountMax, start > end, start < fileEnd else { return 0..<0 }
         end = min(start + byteCountMax, fileEnd)
         return start..<end
     }

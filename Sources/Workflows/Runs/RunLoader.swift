@@ -12,7 +12,7 @@ package final class RunLoader {
     package typealias Completion = (_ failure: String?) -> Void
 
     /// A fetch from the state store uses a further thread for every so many runs that recent fetches have found.
-    private static let runCountPerReader = 4
+    private static let runCountPerReaderMin = 4
 
     private let group: any Group
     private let machine: EngineMachine
@@ -88,7 +88,7 @@ package final class RunLoader {
     /// Each run waits for the disk several times, and a disk serves many reads at once. So several threads share the fetch.
     private func read(_ fetch: Fetch, completion: @escaping (Result<Fetch.Result, StorageError>) -> Void) {
         let parts = fetch.divided(
-            into: min(1 + recentFoundCount / Self.runCountPerReader, group.node.limits.state.fetchCountMax))
+            into: min(1 + recentFoundCount / Self.runCountPerReaderMin, group.node.limits.state.fetchCountMax))
         var (whole, leftCount) = (Fetch.Result(), parts.count)
         var failure: StorageError?
         for part in parts {

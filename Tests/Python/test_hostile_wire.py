@@ -268,13 +268,15 @@ def test_compressed_messages_that_mean_harm(server, kind):
         peer = server.peer(pairs=[(INITIAL_WINDOW_SIZE, (1 << 31) - 1)])
         frames = peer.frames()
         next(frames)
-        peer.send(frame(SETTINGS, ACK))  # the stream's window is 1 MiB from here on
+        peer.send(frame(SETTINGS, ACK))
         for number in range(count):
             stream = 2 * number + 1
             peer.send(frame(HEADERS, END_HEADERS, stream, request(more=more)))
             parts = [body[start : start + 16_000] for start in range(0, len(body), 16_000)]
-            for part in parts[:-1]:
+            for place, part in enumerate(parts[:-1]):
                 peer.send(frame(DATA, 0, stream, part))
+                if place == 0 and len(body) > 64 << 10:
+                    assert any(kind == WINDOW_UPDATE and of == stream for kind, _, of, _ in frames)
             peer.send(frame(DATA, END_STREAM, stream, parts[-1]))
         last = 2 * count - 1
         answered.append(next((kind for kind, _, stream, _ in frames if stream == last and kind in (HEADERS, RST_STREAM)), None))

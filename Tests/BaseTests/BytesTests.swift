@@ -2,6 +2,17 @@ import RaftoralBase
 import XCTest
 
 final class BytesTests: XCTestCase {
+    func test_anArrayHasOnlyTheBytesThatWereFilledIn() {
+        for (capacity, filled) in [(0, 0), (5, 0), (5, 3), (5, 5)] {
+            let bytes = [UInt8](byteCountMax: capacity) { buffer, count in
+                XCTAssertEqual(buffer.count, capacity)
+                buffer.update(repeating: 7)
+                count = filled
+            }
+            XCTAssertEqual(bytes, Array(repeating: 7, count: filled))
+        }
+    }
+
     func test_whatIsWrittenIsRead() throws {
         var writer = ByteWriter()
         writer.append(UInt8(7))

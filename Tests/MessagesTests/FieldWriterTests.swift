@@ -58,8 +58,48 @@ final class FieldWriterTests: XCTestCase {
         }
     }
 
+    func test_largeValuesKeepTheirPlacesAmongSmallOnes() {
+        var random = SeededRandom(seed: 2)
+        let sizes = [0, 5, 1_000, 9_000, (16 << 10) - 1, 16 << 10, 70_000]
+        for _ in 0..<200 {
+            let values = (1...6).map { [UInt8](repeating: $0, count: sizes.randomElement(using: &random) ?? 0) }
+            var expected = ByteWriter()
+            for value in values {
+                var inner = ByteWriter()
+                inner.append(UInt8(0x12))
+                inner.append(string: value)
+                expected.append(UInt8(0x0A))
+                expected.append(string: inner.bytes)
+            }
+            func write(_ writer: inout FieldWriter) {
+                for value in values.reversed() { writer.field(1) { $0.bytes(2, value) } }
+            }
+            var appended: [UInt8] = [7]
+            FieldWriter.append(to: &appended, write)
+            XCTAssertTrue(FieldWriter.encode(write) == expected.bytes, "\(values.map(\.count))")
+            XCTAssertTrue(appended == [7] + expected.bytes, "\(values.map(\.count))")
+        }
+    }
+
+    func test_aTokenIsReadAndRefusedAsByProtobufC() {
+        var random = SeededRandom(seed: 3)
+        func number() -> UInt64 { random.next() >> (random.next() % 70) }
+        for _ in 0..<5_000 {
+            var bytes = FieldWriter.encode { for field in (1...UInt64(5)).reversed() { $0.number(field, number()) } }
+            for _ in 0..<number() % 3 where !bytes.isEmpty {
+                let (index, byte) = (Int(number() % UInt64(bytes.count)), UInt8(truncatingIfNeeded: number()))
+                bytes.replaceSubrange(index...index, with: repeatElement(byte, count: Int(number() % 3)))
+            }
+            let direct = Result { () throws(DecodingFailure) in try TaskToken(decoding: bytes) }
+            XCTAssertEqual(direct, Result { () throws(DecodingFailure) in try TaskToken(stored: bytes) }, "\(bytes)")
+        }
+    }
+
     func test_varintsOfEveryLengthAreWritten() throws {
-        for value in (0..<64).flatMap({ [UInt64(1) << $0, (UInt64(1) << $0) - 1] }) + [.max] {
+        var random = SeededRandom(seed: 1)
+        let drawn: [UInt64] = (0..<640).map { random.next() >> UInt64($0 % 64) }
+        let edges: [UInt64] = (0..<64).flatMap { [UInt64(1) << $0, (UInt64(1) << $0) - 1] }
+        for value in drawn + edges + [.max] {
             var plain = ByteWriter()
             if value != 0 { for number in [300 << 3, value] { plain.append(varint: number) } }
             XCTAssertEqual(FieldWriter.encode { $0.number(300, value) }, plain.bytes)
@@ -67,10 +107,10 @@ final class FieldWriterTests: XCTestCase {
     }
 
     func test_aNULIsReplacedAtEachIndexOfATextOfEachLength() {
-        for count in 0...20 {
+        for count in 0...50 {
             for index in 0...count {
                 func text(_ odd: String) -> String {
-                    (0..<count).map { $0 == index ? odd : String($0, radix: 36) }.joined()
+                    (0..<count).map { $0 == index ? odd : String($0 % 36, radix: 36) }.joined()
                 }
                 let expected = Array(text("\u{FFFD}").utf8)
                 XCTAssertEqual(FieldWriter.encode { $0.text(1, text("\0")) }, [0x0A, UInt8(expected.count)] + expected)

@@ -50,7 +50,13 @@ def test_comments_become_documentation(generate):
 def test_a_namespace_keeps_names_apart(generate):
     _, swift = generate("message Payload { Payload.Inner inner = 1; message Inner {} }", TABLE + '[some]\nnamespace = "Some"\n')
     assert "extension Some {\n    public struct Payload: WireMessage {" in swift
-    assert "public var inner: Some.Payload.Inner?" in swift
+    assert "public var inner: Optional<Some.Payload.Inner>" in swift
+
+
+@pytest.mark.parametrize("field", ["string a = 1", "sint64 a = 1", "fixed64 a = 1", "repeated int64 a = 1", "int64 a = 16"])
+def test_only_plain_integers_are_read_directly(generate, field):
+    error, _ = generate(f"message One {{ {field}; }}", TABLE + 'numeric = ["One"]\n')
+    assert "some.One.a is not a plain integer field" in error
 
 
 def test_a_field_that_is_nowhere_needed_is_left_out(generate):

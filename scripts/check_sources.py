@@ -38,6 +38,8 @@ def declarations(code: str) -> Iterator[tuple[list[str], str, str, bool]]:
     """The enclosing types, name, signature and publicity of each declaration. Relies on the indentation of swift-format."""
     scopes: list[tuple[str, str, bool]] = []
     code = re.sub(r"^@_spi\(\w+\)\nextension .*?^}", lambda spi: spi[0].replace("public ", ""), code, flags=re.MULTILINE | re.DOTALL)
+    # Generated messages spell the type `T?` of a stored property in full.
+    code = re.sub(r": Optional<(.*)>$", r": \1?", code, flags=re.MULTILINE)
     for line in re.finditer(r"^( *)([@a-z].*)", code, re.MULTILINE):
         depth = len(line[1]) // 4
         del scopes[depth:]

@@ -21,8 +21,11 @@ package struct UTF8Key: Hashable, Comparable, Sendable {
         if isContiguous == nil { for byte in text.utf8 { hasher.combine(byte) } }
     }
 
-    /// `NumericIdentifier` explains this requirement. Callers choose these texts, so the hash has a secret key.
-    package func _rawHashValue(seed: Int) -> Int {
+    /// `NumericIdentifier` explains this requirement.
+    package func _rawHashValue(seed: Int) -> Int { mixed(seed: seed) }
+
+    /// Callers choose these texts, so the hash has a secret key.
+    package func mixed(seed: Int) -> Int {
         let key = (SipHash.processKey.0 ^ UInt64(truncatingIfNeeded: seed), SipHash.processKey.1)
         let hash = text.utf8.withContiguousStorageIfAvailable { SipHash.hash(UnsafeRawBufferPointer($0), key: key) }
         return Int(truncatingIfNeeded: hash ?? Array(text.utf8).withUnsafeBytes { SipHash.hash($0, key: key) })

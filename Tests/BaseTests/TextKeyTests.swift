@@ -18,11 +18,11 @@ final class TextKeyTests: XCTestCase {
     func test_theHashDependsOnTheKeyAndTheSeed_butNotOnHowATextIsStored() {
         let keys: [(UInt64, UInt64)] = [(0, 0), (1, 0), (0, 1)]
         var hashes = keys.map { key in Array("name".utf8).withUnsafeBytes { SipHash.hash($0, key: key) } }
-        hashes += [0, 1].map { UInt64(truncatingIfNeeded: UTF8Key("name")._rawHashValue(seed: $0)) }
+        hashes += [0, 1].map { UInt64(truncatingIfNeeded: UTF8Key("name").mixed(seed: $0)) }
         XCTAssertEqual(Set(hashes).count, 5)
         var onHeap = "name"
         onHeap.reserveCapacity(100)
-        XCTAssertEqual(UTF8Key(onHeap)._rawHashValue(seed: 1), UTF8Key("name")._rawHashValue(seed: 1))
+        XCTAssertEqual(UTF8Key(onHeap).mixed(seed: 1), UTF8Key("name").mixed(seed: 1))
     }
 
     func test_plainASCIIOfEachLengthIsRead_andAnyOtherByteIsFoundAtEachIndex() {

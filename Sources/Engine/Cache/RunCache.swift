@@ -14,10 +14,10 @@ package enum RunName: Hashable, Sendable {
     /// Callers choose only the texts, so the numbers need no keyed hash. `NumericIdentifier` explains this requirement.
     package func _rawHashValue(seed: Int) -> Int {
         switch self {
-        case .index(let index): index._rawHashValue(seed: seed)
-        case .runID(let id): id._rawHashValue(seed: seed)
+        case .index(let index): index.rawValue.mixed(seed: seed)
+        case .runID(let id): id.mixed(seed: seed)
         case .newest(let number, let id), .request(let number, let id):
-            UInt64(number).mixed(seed: id._rawHashValue(seed: seed))
+            UInt64(number).mixed(seed: id.mixed(seed: seed))
         }
     }
 }

@@ -16,9 +16,9 @@ package struct SlotCounts: Equatable {
 
         /// Most keys are empty, and then only the queue is hashed. `NumericIdentifier` explains this requirement.
         package func _rawHashValue(seed: Int) -> Int {
-            let hash = queue._rawHashValue(seed: seed)
+            let hash = queue.mixed(seed: seed)
             guard let key else { return hash }
-            return key.text.isEmpty ? ~hash : key._rawHashValue(seed: hash)
+            return key.text.isEmpty ? ~hash : key.mixed(seed: hash)
         }
     }
 

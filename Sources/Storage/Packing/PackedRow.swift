@@ -94,7 +94,7 @@ package enum PackedRow {
     }
 
     private static func header(_ form: Form, _ byteCount: Int, _ repeats: [Repeat]) -> [UInt8] {
-        [UInt8](unsafeUninitializedCapacity: 10 + 24 * repeats.count) { buffer, count in
+        [UInt8](byteCountMax: 10 + 24 * repeats.count) { buffer, count in
             var (output, end) = (RowOutput(UnsafeMutableRawBufferPointer(buffer)), 0)
             output.append(0)
             output.append(tag: form.rawValue, UInt64(byteCount))
@@ -146,7 +146,7 @@ package enum PackedRow {
     private static func decode(_ stored: UnsafeRawBufferPointer) -> (bytes: [UInt8], repeats: [Repeat])? {
         var input = RowInput(stored)
         guard let header = Header(&input) else { return nil }
-        let bytes = [UInt8](unsafeUninitializedCapacity: header.byteCount) { buffer, count in
+        let bytes = [UInt8](byteCountMax: header.byteCount) { buffer, count in
             let plain = UnsafeMutableRawBufferPointer(start: buffer.baseAddress, count: header.byteCount)
             count = decode(input.rest, header.form, into: plain) ? plain.count : 0
         }

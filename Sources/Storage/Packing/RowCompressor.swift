@@ -41,7 +41,7 @@ final class RowCompressor {
             }
             guard let count, header.count + count - magicByteCount <= byteCountMax else { return nil }
             let content = UnsafeRawBufferPointer(rebasing: frame[magicByteCount..<count])
-            return [UInt8](unsafeUninitializedCapacity: header.count + content.count) { row, rowCount in
+            return [UInt8](byteCountMax: header.count + content.count) { row, rowCount in
                 let target = UnsafeMutableRawBufferPointer(row)
                 header.withUnsafeBytes { target.copyMemory(from: $0) }
                 UnsafeMutableRawBufferPointer(rebasing: target[header.count...]).copyMemory(from: content)

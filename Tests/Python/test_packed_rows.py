@@ -2,13 +2,25 @@
 
 import random
 import sqlite3
+import subprocess
 from contextlib import closing
 
-from nodes import wait_for
+from nodes import PATIENCE, wait_for
 from packed_rows import unpack_rows
 from store_checks import back_up, histories
 from temporal_player import Player
 from test_damage import data, stop
+
+
+def content(path, packed_size_max=None):
+    with closing(sqlite3.connect(f"file:{path}?immutable=1", uri=True)) as file, closing(sqlite3.connect(":memory:")) as copy:
+        assert file.execute("PRAGMA integrity_check").fetchall() == [("ok",)]
+        file.backup(copy)
+        if packed_size_max:
+            size = "SELECT sum(length(events)) + (SELECT length(state) FROM run_states) FROM run_events"
+            assert copy.execute(size).fetchone()[0] < packed_size_max
+            unpack_rows(copy)
+        return [*histories(copy).values(), *copy.execute("SELECT state FROM run_states").fetchone()]
 
 
 def test_a_payload_is_stored_once_and_a_backup_has_each_copy(processes):
@@ -22,19 +34,17 @@ def test_a_payload_is_stored_once_and_a_backup_has_each_copy(processes):
         # A count ends the batch.
         player.call("CountWorkflowExecutions")
     history, backup = player.history(), back_up(processes, node)
+    streamed = processes.directory / "streamed.sqlite"
+    command = [processes.program, "backup", "--address", node.address, "--out", "-"]
+    streamed.write_bytes(subprocess.check_output(command, timeout=PATIENCE))
     stop(node)
-
-    with closing(sqlite3.connect(processes.directory / data(node) / "state/1.state")) as store:
-        size = "SELECT sum(length(events)) + (SELECT length(state) FROM run_states) FROM run_events"
-        assert store.execute(size).fetchone()[0] < len(secret) + 2_000
-        unpack_rows(store)
-        with closing(sqlite3.connect(f"file:{backup}?immutable=1", uri=True)) as plain:
-            assert [events.count(secret) for events in histories(plain).values()] == [4]
-            assert histories(store) == histories(plain)
-            states = [file.execute("SELECT state FROM run_states").fetchone()[0] for file in (store, plain)]
-            assert states[0] == states[1] and secret in states[0]
+    stored = content(processes.directory / data(node) / "state/1.state", len(secret) + 2_000)
+    assert [part.count(secret) for part in stored] == [4, 1]
+    assert content(backup) == content(streamed) == stored
 
     code, out, err = processes.run("restore", "--from", backup, "--data-dir", "new", "--address", node.address)
     assert code == 0, out + err
+    (restored,) = (processes.directory / "new").glob("state*/1.state")
+    assert content(restored, len(secret) + 2_000) == stored
     player.channel = processes.node("--data-dir", "new", port=node.port).wait_until_running().channel
     assert player.history() == history

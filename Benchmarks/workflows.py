@@ -36,10 +36,10 @@ Systems = dict[str, Callable[[], AbstractContextManager[Running]]]
 
 
 def alternate(systems: Systems, measure: Callable[[str, Running], Figures]) -> dict[str, list[Figures]]:
-    """Each round starts each system afresh."""
+    """Each round starts each system afresh. The order alternates, because a system gains from the memory that the last one freed."""
     rounds: dict[str, list[Figures]] = {name: [] for name in systems}
-    for _ in range(ROUNDS):
-        for name in list(rounds):
+    for turn in range(ROUNDS):
+        for name in list(reversed(rounds) if turn % 2 else rounds):
             # The stack ends the server after the handler, so a node does not print its log for a missing SDK.
             with ExitStack() as stack:
                 try:

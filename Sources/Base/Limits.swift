@@ -360,7 +360,7 @@ public struct ReactorLimits: Sendable {
     /// trades processor time for latency; 0 (`--no-busy-wait`) turns it off. It is always off under a CPU quota.
     public var busyWaitMicrosecondsMax: UInt64 = 500
     /// The longest pause between two reads from a worker that is far behind with its tasks. 0: requests are always read at once.
-    public var readPauseMillisecondsMax: UInt64 = tuning("PAUSE", 8)
+    public var readPauseMillisecondsMax: UInt64 = 8
     /// Threads that ask the resolver. Each may be held up by it for long.
     public var resolverThreadCountMax = 4
     /// Threads for the bodies of steps that run off the loop. A body that blocks keeps its thread.

@@ -14,9 +14,9 @@ struct BusyWait {
     /// For so long a thread that has met competitors sleeps at once.
     static let restMilliseconds: UInt64 = 200
     /// A write of so many log entries shows that callers share the wake-ups, and suspends busy waiting.
-    static let batchEntryCountMax = Int(tuning("BATCH", 4))
+    static let batchEntryCountMax = 4
     /// For so long no thread busy-waits after a sign that much work is in flight.
-    static let suspensionMilliseconds: UInt64 = tuning("SUSP", 50)
+    static let suspensionMilliseconds: UInt64 = 50
 
     private let span: Nanoseconds
     /// Rises with each short wait, and falls by `shortWaitCountMin` with a long one.

@@ -79,8 +79,8 @@ public final class EventLoop: @unchecked Sendable {
         // Under a quota, busy waiting uses up time for which the system later suspends the whole process.
         let span = limits.busyWaitMicrosecondsMax == 0 || CPUQuota.isSetForProcess ? 0 : limits.busyWaitMicrosecondsMax
         mayBusyWait = span > 0
-        busyWait = BusyWait(microsecondsMax: tuning("SPIN", span))
-        workThreads = WorkThreads(countMax: limits.workThreadCountMax, busyWaitMicrosecondsMax: tuning("WSPIN", span))
+        busyWait = BusyWait(microsecondsMax: span)
+        workThreads = WorkThreads(countMax: limits.workThreadCountMax, busyWaitMicrosecondsMax: span)
         resolverThreads = WorkThreads(countMax: limits.resolverThreadCountMax)
         stepThreads = StepThreads(countMax: limits.stepThreadCountMax)
         uvLoop = .allocate(capacity: 1)

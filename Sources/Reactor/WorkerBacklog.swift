@@ -4,9 +4,7 @@ import RaftoralBase
 /// (docs/internals/decisions/0042-batching.md).
 struct WorkerBacklog {
     /// A pause is the time for which the worker holds a task, divided by this. A pause that starves the worker shrinks by itself.
-    static let heldTimeDivisor: UInt64 = tuning("DIV", 16)
-    static let queuedPause = tuning("QPAUSE", 0)
-    static let queuedDivisor = tuning("QDIV", 32)
+    static let heldTimeDivisor: UInt64 = 16
     /// A worker with fewer tasks in flight is never behind, however slow they are.
     static let taskCountMin: UInt64 = 8
     /// Longer times count as this, so that one slow task has little weight. An estimate also expires after this time.
@@ -30,9 +28,8 @@ struct WorkerBacklog {
 
     /// 0: the next request is read at once.
     func pauseMilliseconds(now: Nanoseconds) -> UInt64 {
-        let queued = isBehind && !hasExpired(now) ? min(Self.queuedPause, total / Self.queuedDivisor / 1_000_000) : 0
-        guard held > interval * Self.taskCountMin, !hasExpired(now) else { return queued }
-        return max(queued, held / Self.heldTimeDivisor / .milliseconds(1))
+        guard held > interval * Self.taskCountMin, !hasExpired(now) else { return 0 }
+        return held / Self.heldTimeDivisor / .milliseconds(1)
     }
 
     private func hasExpired(_ now: Nanoseconds) -> Bool { now - recordedAt > .milliseconds(Self.sampleMillisecondsMax) }

@@ -1,14 +1,12 @@
 import RaftoralBase
-import RaftoralRaft
 
 /// Lets the proposals of a busy leader collect while earlier entries are in flight. Each batch costs every node a message, an
 /// `fdatasync` and several wake-ups, whatever its size.
 final class ProposalBatching {
     /// With fewer proposals in flight, none is held back.
-    static let proposalCountMin = Int(tuning("HOLDN", 8))
-    static let mode = tuning("HOLDMODE", 0)
+    static let proposalCountMin = 8
     /// The longest delay of a proposal. On a slow network or disk, several batches are still in flight at once.
-    static let delayMicrosecondsMax: UInt64 = tuning("HOLDUS", 1_000)
+    static let delayMicrosecondsMax: UInt64 = 1_000
 
     private let node: NodeContext
     private var timer: (any ScheduledTimer)?
@@ -19,10 +17,7 @@ final class ProposalBatching {
     /// True: the group's new proposals wait for a later turn, which is sure to come.
     func holdsBack(_ group: RaftGroup, isWriting: Bool, now: Nanoseconds) -> Bool {
         guard group.proposals.hasUnproposed, group.proposals.count >= Self.proposalCountMin, group.isLeader,
-            Self.mode == 0
-                ? isWriting
-                : group.core.lastIndex - group.core.commitIndex
-                    > (Self.mode == 1 ? 0 : UInt64(group.proposals.count) / Self.mode), timer == nil || now < deadline
+            isWriting, timer == nil || now < deadline
         else {
             timer.take()?.cancel()
             return false

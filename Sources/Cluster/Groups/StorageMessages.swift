@@ -13,7 +13,7 @@ extension RaftConfiguration {
         inflightByteCountMax = limits.inflightByteCountMax
         checkQuorum = true
         preVote = true
-        omitsCommitMessages = tuning("OMIT", 1) == 1
+        omitsCommitMessages = true
         stepDownOnRemoval = true
     }
 }

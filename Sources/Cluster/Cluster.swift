@@ -37,7 +37,6 @@ public final class Cluster {
     private let gate: NodeStarter.Gate
     private let turns: NodeTurns
     let writes: WriteQueue
-    private let batching: ProposalBatching
     private let time: ClusterTime
     private let mailbox: Mailbox
     private let stores: GroupStores
@@ -76,7 +75,6 @@ public final class Cluster {
         disk = DiskMonitor(
             node: node, groups: groups, peers: peers, writes: writes, durableLog: durableLog,
             reserve: DiskReserve(node: node, group: groups[1], directory: opened.directory))
-        batching = ProposalBatching(node: node)
         time = ClusterTime(node: node, groups: groups, peers: peers)
         mailbox = Mailbox(node: node, groups: groups, peers: peers, disk: disk, time: time)
         stores = GroupStores(opened, disk: disk)
@@ -217,10 +215,8 @@ public final class Cluster {
         fence.follow()
         catchUps.advance()
         for group in groups {
-            if group !== localGroup.raft || !batching.holdsBack(group, isWriting: writes.state == .writing, now: now) {
-                if group === localGroup.raft { localGroup.runDeferred(isWriting: writes.state == .writing) }
-                group.propose(now: now, milliseconds: time.stampMilliseconds(for: group))
-            }
+            if group === localGroup.raft { localGroup.runDeferred(isWriting: writes.state == .writing) }
+            group.propose(now: now, milliseconds: time.stampMilliseconds(for: group))
             group.askForReads(now: now)
         }
         for group in groups { group.takeTurn(now: now) { carryOut($0, of: group) } }

@@ -16,7 +16,7 @@ package struct ProposalEnvelope {
     package var payload: ArraySlice<UInt8>
 
     static func encode(payload: [UInt8], origin: ProposalID) -> [UInt8] {
-        [UInt8](unsafeUninitializedCapacity: byteCount + payload.count) { buffer, count in
+        [UInt8](byteCountMax: byteCount + payload.count) { buffer, count in
             let bytes = UnsafeMutableRawBufferPointer(buffer)
             bytes[0] = version
             bytes.storeBytes(of: 0, toByteOffset: timeOffset, as: Int64.self)

@@ -65,4 +65,5 @@ extension PendingOperation {
 extension ExecutionState {
     /// The leader has requests to send for the run, which therefore stays, also when it has ended.
     package var hasOpenCalls: Bool { !operations.isEmpty || !callbacks.isEmpty && !openCallbacks.isEmpty }
+    package var hasCallbacks: Bool { !callbacks.isEmpty }
 }

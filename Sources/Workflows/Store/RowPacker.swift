@@ -45,7 +45,7 @@ struct RowPacker {
         let isRunning = stored.state.status == .running
         var repeats: [PackedRow.Repeat] = []
         // The deletion of a namespace searches the states of running runs for the URLs of callbacks.
-        if rows.state.count >= Self.packedStateByteCountMin, !isRunning || stored.state.callbacks.isEmpty {
+        if rows.state.count >= Self.packedStateByteCountMin, !isRunning || !stored.state.hasCallbacks {
             repeats = try payloads.repeats(in: rows.state, row: 0)
             rows.state = PackedRow.pack(rows.state, as: .message, repeats: repeats)
         }

@@ -166,6 +166,21 @@ final class TaskDispatcherTests: XCTestCase {
         }
     }
 
+    func test_aReportedStickyBacklogThatIsGoneDoesNotKeepAllPollsOfTheWorker() throws {
+        let bench = Bench(try makeGroup())
+        // The tasks get here by the name of their queue, which saves a first task for each run.
+        for id in ["a", "b"] { bench.start(id) }
+        bench.group.commit()
+        let calls = (0..<4).map { _ in TestCall() }
+        for call in calls {
+            let key = TaskQueueKey(0, name: "q", kind: .workflow)
+            bench.dispatcher.poll(Poller(call: call, key: key, identity: "worker", workerKey: "key", isSticky: true))
+            bench.group.commit()
+        }
+        bench.group.clock.pass(.seconds(1))
+        XCTAssertEqual(try calls.map { try answers($0) }, [["a"], ["b"], [], ["empty"]])
+    }
+
     func test_aNewLeaderFindsTheTasksInTheState() throws {
         let bench = Bench(try makeGroup())
         let waiting = bench.poll("other")

@@ -58,6 +58,8 @@ package final class Polls {
 
     /// A poll gets its timer only after up to this time, because most polls of a busy queue end earlier.
     private static let untimedMilliseconds: UInt64 = 5_000
+    /// For this long after a sticky queue has reported a backlog, a poll that finds others waiting there waits only this long.
+    private static let hintedMilliseconds: UInt64 = 1_000
 
     /// - Parameter refusal: follows the number of polls in the message for a poll that exceeds the limit.
     package init(on node: NodeContext, refusal: String, queue: @escaping (TaskQueueKey) -> TaskQueue) {
@@ -80,7 +82,14 @@ package final class Polls {
             poller.end().respond([])
             return nil
         }
-        let patience = min(.milliseconds(node.limits.node.pollMilliseconds), poller.call.patience(now: now) ?? .max)
+        var patience = min(.milliseconds(node.limits.node.pollMilliseconds), poller.call.patience(now: now) ?? .max)
+        // A Go worker without autoscaling sends all its polls here until an answer reports no backlog. If it reads two answers out of
+        // order, or the backlog is withdrawn, only an empty answer makes it poll its other queue again.
+        if let hintedAt = queue.hintedAt, !queue.pollers.isEmpty,
+            now < hintedAt + .milliseconds(Self.hintedMilliseconds)
+        {
+            patience = min(patience, .milliseconds(Self.hintedMilliseconds))
+        }
         poller.state.enqueue()
         poller.arrival = now
         poller.expiry = now + patience

@@ -228,6 +228,7 @@ extension TaskDispatcher {
             if poller.state.delivery == .reclaim { task?.queries = [:] }
             // SDKs poll their own queue more while it has a backlog.
             task?.backlogCountHint = Int64(queue?.taskCount ?? 0)
+            if poller.isSticky, let queue, queue.taskCount > 0 { queue.hintedAt = now }
             task?.pollerScalingDecision = advice(for: poller, in: queue)
             answer = task?.encoded()
         } else {

@@ -142,6 +142,8 @@ package final class TaskQueue {
     /// `Polls` will soon start the timers of the polls that have none.
     var hasUntimedPolls = false
     var pacing = TaskPacing()
+    /// When a task of this sticky queue last reported a backlog to its worker.
+    var hintedAt: Nanoseconds?
     /// Matches again when the rate allows it.
     var timer: (any ScheduledTimer)?
     package var added = RecentRate()

@@ -49,12 +49,65 @@ uint32_t raftoral_crc32c_by_table(uint32_t checksum, const void *bytes, size_t b
     return ~crc;
 }
 
+// The product of two polynomials, modulo that of the checksum. The highest bit is the constant term.
+static uint32_t multiply(uint32_t left, uint32_t right) {
+    uint32_t product = 0;
+    for (; left; left <<= 1) {
+        if (left >> 31) product ^= right;
+        right = (right >> 1) ^ (polynomial & (0u - (right & 1u)));
+    }
+    return product;
+}
+
+uint32_t raftoral_crc32c_shift(uint32_t difference, uint64_t byte_count) {
+    // Each byte multiplies the difference by x^8.
+    for (uint32_t power = 1u << 23; byte_count; byte_count >>= 1, power = multiply(power, power)) {
+        if (byte_count & 1) difference = multiply(difference, power);
+    }
+    return difference;
+}
+
 #if defined(__x86_64__)
+
+// The instruction takes three cycles, and one can begin in each. So three lanes run at once. Together they fit a page of a store.
+enum { lane_byte_count = 1360 };
+static uint32_t lane_shifts[4][256];
+static pthread_once_t lane_shifts_once = PTHREAD_ONCE_INIT;
+
+static void fill_lane_shifts(void) {
+    uint32_t power = raftoral_crc32c_shift(1u << 31, lane_byte_count);
+    for (int place = 0; place < 4; place++) {
+        for (uint32_t byte = 0; byte < 256; byte++) lane_shifts[place][byte] = multiply(byte << 8 * place, power);
+    }
+}
+
+static uint32_t shift_by_lane(uint64_t crc) {
+    return lane_shifts[0][crc & 0xFF] ^ lane_shifts[1][crc >> 8 & 0xFF] ^ lane_shifts[2][crc >> 16 & 0xFF]
+        ^ lane_shifts[3][crc >> 24 & 0xFF];
+}
+
+__attribute__((target("sse4.2"), noinline))
+static uint64_t continue_over_lanes(uint64_t first, const uint8_t *bytes) {
+    pthread_once(&lane_shifts_once, fill_lane_shifts);
+    uint64_t second = 0, third = 0, word;
+    for (const uint8_t *next = bytes; next < bytes + lane_byte_count; next += 8) {
+        memcpy(&word, next, sizeof word);
+        first = __builtin_ia32_crc32di(first, word);
+        memcpy(&word, next + lane_byte_count, sizeof word);
+        second = __builtin_ia32_crc32di(second, word);
+        memcpy(&word, next + 2 * lane_byte_count, sizeof word);
+        third = __builtin_ia32_crc32di(third, word);
+    }
+    return shift_by_lane(shift_by_lane(first) ^ second) ^ third;
+}
 
 __attribute__((target("sse4.2")))
 static uint32_t crc32c_by_instruction(uint32_t checksum, const void *bytes, size_t byte_count) {
     const uint8_t *next = bytes;
     uint64_t crc = (uint32_t)~checksum;
+    for (; byte_count >= 3 * lane_byte_count; byte_count -= 3 * lane_byte_count, next += 3 * lane_byte_count) {
+        crc = continue_over_lanes(crc, next);
+    }
     while (byte_count >= 8) {
         uint64_t word;
         memcpy(&word, next, sizeof word);

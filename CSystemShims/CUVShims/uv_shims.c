@@ -19,6 +19,11 @@ const int raftoral_open_direct = O_DIRECT;
 
 int raftoral_allocate(int descriptor, off_t offset, off_t byte_count) { return fallocate(descriptor, 0, offset, byte_count); }
 
+int raftoral_write_back(int descriptor, off_t offset, off_t byte_count, int waits) {
+    unsigned waiting = waits ? SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WAIT_AFTER : 0;
+    return sync_file_range(descriptor, offset, byte_count, SYNC_FILE_RANGE_WRITE | waiting);
+}
+
 static int release_pages(struct dl_phdr_info *object, size_t size, void *unused) {
     (void)size;
     (void)unused;

@@ -252,12 +252,16 @@ public protocol DiskFile: AnyObject, Sendable {
     /// Extends the file with zeros and reserves disk space for them, without writing them (`fallocate`). Returns false if that is
     /// not possible; the file may then have grown in part. Precondition: the range begins at the end of the file.
     func allocate(_ range: Range<UInt64>) throws(DiskError) -> Bool
+    /// Begins to write the range to the disk, and with `waits` returns when that has ended. It makes nothing durable, but
+    /// shortens a later `synchronizeData`. A throw means the same as there.
+    func writeBack(_ range: Range<UInt64>, waits: Bool) throws(DiskError)
     func close()
 }
 
 extension DiskFile {
     public func preferDirectWrites() {}
     public func allocate(_ range: Range<UInt64>) throws(DiskError) -> Bool { false }
+    public func writeBack(_ range: Range<UInt64>, waits: Bool) throws(DiskError) {}
 }
 
 /// What a disk can be written in past the system's memory: offset, length and address of a write are multiples of it.

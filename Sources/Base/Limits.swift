@@ -91,14 +91,14 @@ public struct StateLimits: Sendable {
 public struct NodeLimits: Sendable {
     /// One piece of a backup that a client reads.
     public var backupPieceByteCount = 1 << 20
-    /// How fast a node hands out a backup, so that its other work has the disk and the network.
-    public var backupBytesPerSecondMax: UInt64 = 64 << 20
+    /// The highest rate at which a node sends a backup. It sends more slowly while that delays workflows.
+    public var backupBytesPerSecondMax: UInt64 = 16 << 30
     /// A backup that nobody reads from for this long is dropped. A node has one at a time.
     public var backupIdleMilliseconds: UInt64 = 60_000
     /// The size of the pieces in which state stores are copied, for followers and for backups.
     public var imagePieceByteCount = 1 << 20
-    /// The rate at which a state store is copied, so that the node's other work has the disk.
-    public var imageBytesPerSecondMax: UInt64 = 64 << 20
+    /// The highest rate at which a node reads its state store for a copy. It reads more slowly while that delays workflows.
+    public var imageBytesPerSecondMax: UInt64 = 16 << 30
     /// An image of another node's state store that is larger is not taken. Nor is one that exceeds the free disk space.
     public var imageByteCountMax: UInt64 = 16 << 40
     /// An image without a reader is deleted after this time. A follower that fetches nothing for this long is offered one again.

@@ -38,19 +38,39 @@ struct BackupWriter {
         if !force, (try? disk.open(out, .readOnly))?.close() != nil {
             throw ClientFailure("\(out) exists\n  • Choose another name, or replace it with --force.")
         }
-        let (begun, address) = try await begin()
-        let file = try onDisk { () throws(StorageError) in try IncomingFile(out, disk: disk) }
-        do throws(ClientFailure) {
-            try await fetch(begun, from: address) { piece throws(ClientFailure) in
-                try onDisk { () throws(StorageError) in try file.append(piece) }
+        var addresses = options.address.addresses[...]
+        while true {
+            let download = try await begin(at: &addresses, acceptsHeadLast: true)
+            do throws(ClientFailure) { try await save(download) } catch {
+                await download.end()
+                // A node may find damage in its store only while it sends the backup.
+                guard error.code != nil, let next = addresses.first else { throw error }
+                Console.error("the backup from \(download.address) has failed, trying \(next): \(error.text)")
+                continue
             }
-            try onDisk { () throws(StorageError) in try file.finish() }
+            await download.end()
+            return Console.answer(options.output, view(download), "✓ \(out): \(summary(download))")
+        }
+    }
+
+    private func save(_ download: BackupDownload) async throws(ClientFailure) {
+        let progress = CopyProgress(at: download.address, environment: try await client.signedInEnvironment())
+        defer { progress.stop() }
+        let file = try await onDisk { [out, disk = client.environment.disk] () throws(StorageError) in
+            try IncomingFile(out, disk: disk)
+        }
+        do throws(ClientFailure) {
+            while let piece = try await download.next() {
+                try await onDisk { () throws(StorageError) in
+                    try file.append(piece.data)
+                    try file.overwrite(piece.head, at: 0)
+                }
+            }
+            try await onDisk { () throws(StorageError) in try file.finish() }
         } catch {
             file.abandon()
             throw error
         }
-        await end(begun, at: address)
-        Console.answer(options.output, view(begun), "✓ \(out): \(summary(begun, from: address))")
     }
 
     /// Standard output gets the backup and nothing else.
@@ -60,32 +80,32 @@ struct BackupWriter {
                 "a backup is binary, and standard output is a terminal\n  • Pipe it into a program, or give --out FILE."
             )
         }
-        let (begun, address) = try await begin()
-        try await fetch(begun, from: address) { piece throws(ClientFailure) in
+        var addresses = options.address.addresses[...]
+        let download = try await begin(at: &addresses, acceptsHeadLast: false)
+        while let piece = try await download.next() {
             // The loop keeps the connection alive while a slow reader blocks the write.
-            let code = await client.environment.work.run { LineWriter.write(piece, to: STDOUT_FILENO) ? nil : errno }
-            guard let code else { return }
-            await end(begun, at: address)
+            let code = await client.environment.work.run {
+                LineWriter.write(piece.data, to: STDOUT_FILENO) ? nil : errno
+            }
+            guard let code else { continue }
+            await download.end()
             throw ClientFailure(
                 "\(DiskError(errno: code, "write to", "standard output"))\n  • The backup is incomplete: discard it.")
         }
-        await end(begun, at: address)
-        let json = options.output == .json ? try? EmbeddedJSON.text(of: view(begun)) : nil
-        Console.error(json ?? "✓ standard output: \(summary(begun, from: address))")
+        await download.end()
+        let json = options.output == .json ? try? EmbeddedJSON.text(of: view(download)) : nil
+        Console.error(json ?? "✓ standard output: \(summary(download))")
     }
 
-    private func end(_ begun: BeginBackupResponse, at address: HostPort) async {
-        _ = try? await client.call(EndBackupRequest(backupID: begun.backupID), at: address, timeout: options.timeout)
+    private func summary(_ download: BackupDownload) -> String {
+        "\(download.byteCount) bytes, everything up to entry \(download.begun.appliedIndex) of group 1, "
+            + "from node \(download.begun.nodeID) at \(download.address)"
     }
 
-    private func summary(_ begun: BeginBackupResponse, from address: HostPort) -> String {
-        "\(begun.byteCount) bytes, everything up to entry \(begun.appliedIndex) of group 1, from node \(begun.nodeID) at \(address)"
-    }
-
-    private func view(_ begun: BeginBackupResponse) -> BackupView {
+    private func view(_ download: BackupDownload) -> BackupView {
         BackupView(
-            file: out, byteCount: begun.byteCount, appliedIndex: begun.appliedIndex.rawValue,
-            nodeID: begun.nodeID.rawValue)
+            file: out, byteCount: download.byteCount, appliedIndex: download.begun.appliedIndex.rawValue,
+            nodeID: download.begun.nodeID.rawValue)
     }
 
     private struct BackupView: Encodable {
@@ -96,14 +116,17 @@ struct BackupWriter {
     }
 
     /// From the first node that makes one. It has all the time that it needs.
-    private func begin() async throws(ClientFailure) -> (BeginBackupResponse, HostPort) {
+    private func begin(at addresses: inout ArraySlice<HostPort>, acceptsHeadLast: Bool) async throws(ClientFailure)
+        -> BackupDownload
+    {
         var last: ClientFailure?
-        for address in options.address.addresses {
+        while let address = addresses.popFirst() {
             let progress = CopyProgress(at: address, environment: client.environment)
             defer { progress.stop() }
             do throws(ClientFailure) {
-                let begun = try await client.call(BeginBackupRequest(), at: address, timeout: 86_400)
-                return (begun, address)
+                let begun = try await client.call(
+                    BeginBackupRequest(acceptsHeadLast: acceptsHeadLast), at: address, timeout: 86_400)
+                return BackupDownload(begun, from: address, client: client)
             } catch {
                 last = error
             }
@@ -111,49 +134,11 @@ struct BackupWriter {
         throw last ?? ClientFailure("no address is given")
     }
 
-    private func fetch(
-        _ begun: BeginBackupResponse, from address: HostPort, into append: ([UInt8]) async throws(ClientFailure) -> Void
-    ) async throws(ClientFailure) {
-        var told = -1
-        var (byteCount, checksum): (UInt64, UInt32) = (0, 0)
-        while byteCount < begun.byteCount {
-            let request = ReadBackupRequest(backupID: begun.backupID, offset: byteCount)
-            let piece = try await read(request, from: address)
-            guard !piece.data.isEmpty, StateFiles.checksumOf(piece.data) == piece.checksum else {
-                throw ClientFailure("a piece of the backup arrived damaged: try again")
-            }
-            byteCount += UInt64(piece.data.count)
-            checksum = StateFiles.checksumOf(piece.data, continuing: checksum)
-            // A stream cannot be taken back, so a wrong backup never gets its last piece.
-            guard byteCount < begun.byteCount || (byteCount, checksum) == (begun.byteCount, begun.checksum) else {
-                throw ClientFailure("the backup that arrived is not the one that was made: try again")
-            }
-            try await append(piece.data)
-            let percent = Int(byteCount * 100 / max(1, begun.byteCount))
-            guard percent / 10 > told, percent < 100 else { continue }
-            told = percent / 10
-            Console.error("\(percent) % of \(begun.byteCount) bytes")
-        }
-    }
-
-    /// Again after a broken connection: a piece is read from where the last one ended.
-    private func read(
-        _ request: ReadBackupRequest, from address: HostPort
-    ) async throws(ClientFailure) -> ReadBackupResponse {
-        var attempt = 0
-        while true {
-            do throws(ClientFailure) {
-                return try await client.call(request, at: address, timeout: options.timeout)
-            } catch {
-                attempt += 1
-                guard error.mayPass, attempt < 10 else { throw error }
-                await client.pause(.milliseconds(500))
-            }
-        }
-    }
-
-    private func onDisk<Value>(_ body: () throws(StorageError) -> Value) throws(ClientFailure) -> Value {
-        do { return try body() } catch {
+    /// The loop receives the next pieces meanwhile.
+    private func onDisk<Value: Sendable>(_ body: @escaping @Sendable () throws(StorageError) -> Value)
+        async throws(ClientFailure) -> Value
+    {
+        do throws(StorageError) { return try await client.environment.work.run(body) } catch {
             switch error {
             case .disk(let error), .noSpace(let error): throw ClientFailure("\(error)")
             default: throw ClientFailure("\(error)")

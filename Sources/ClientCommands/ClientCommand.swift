@@ -85,6 +85,10 @@ package struct ClusterClient {
         channel = ClusterChannel(peers: options.address.addresses, environment: environment, limits: limits)
     }
 
+    func signedInEnvironment() async throws(ClientFailure) -> Environment {
+        try await login?.client().environment ?? environment
+    }
+
     func signedInChannel() async throws(ClientFailure) -> ClusterChannel {
         try await login?.client().channel ?? channel
     }
@@ -109,7 +113,7 @@ package struct ClusterClient {
     package func call<Request: MethodRequest>(
         _ request: Request, at address: HostPort, timeout: UInt64
     ) async throws(ClientFailure) -> Request.Answer {
-        let environment = try await login?.client().environment ?? environment
+        let environment = try await signedInEnvironment()
         let client = NodeClient(
             environment: environment, limits: Limits().wire, target: address,
             random: SeededRandom(seed: environment.randomSeed))

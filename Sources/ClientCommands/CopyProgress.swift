@@ -2,7 +2,7 @@ import RaftoralBase
 import RaftoralClusterClient
 import RaftoralMessages
 
-/// Prints how far a node has copied its state store for a backup, until it is stopped.
+/// Prints how far a node has read its state store for a backup, until it is stopped.
 final class CopyProgress {
     private let clock: any Clock
     private let node: NodeClient
@@ -45,6 +45,6 @@ final class CopyProgress {
         let percent = Int(min(1, Double(progress.copiedByteCount) / Double(progress.byteCount)) * 100)
         guard percent > shownPercent else { return }
         shownPercent = percent
-        Console.error("the node has copied \(percent) % of \(progress.byteCount) bytes")
+        Console.error("the node has read \(percent) % of \(progress.byteCount) bytes")
     }
 }

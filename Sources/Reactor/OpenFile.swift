@@ -100,6 +100,17 @@ final class OpenFile: DiskFile {
         return retrying { raftoral_allocate(descriptor, start, off_t(range.count)) } == 0
     }
 
+    func writeBack(_ range: Range<UInt64>, waits: Bool) throws(DiskError) {
+        let descriptor = try opened("write")
+        let start = try checkedOffset(range.lowerBound, range.count, "write")
+        if range.isEmpty || retrying({ raftoral_write_back(descriptor, start, off_t(range.count), waits ? 1 : 0) }) == 0
+        {
+            return
+        }
+        // Some sandboxes lack the call. The system reports any other error only once, so fdatasync would not repeat it.
+        guard [ENOSYS, EINVAL, EPERM, EOPNOTSUPP].contains(errno) else { throw failure("write") }
+    }
+
     /// Where it cannot be, all writes go through the system's memory.
     func preferDirectWrites() {
         guard let descriptor = try? opened("open") else { return }

@@ -202,28 +202,13 @@ public final class DataDirectory {
     }
 
     /// A durable copy of `file` in this directory, to be dropped with `dropBackups`. Blocks.
-    public func copyBackup(_ file: String, progress: (_ percent: Int) -> Void = { _ in }) throws(StorageError) -> String
+    package func copyBackup(_ file: String, schema: StateSchema? = nil, progress: (_ percent: Int) -> Void = { _ in })
+        throws(StorageError) -> String
     {
         try dropBackups()
         let path = filePath(backupPath, "restored.sqlite")
-        try onDisk { () throws(DiskError) in
-            try disk.createDirectory(backupPath)
-            let source = try disk.open(file, .readOnly)
-            defer { source.close() }
-            let copy = try disk.open(path, .createNew)
-            defer { copy.close() }
-            let byteCount = try source.byteCount
-            var offset: UInt64 = 0
-            while offset < byteCount {
-                var piece = [UInt8](repeating: 0, count: Int(min(1 << 20, byteCount - offset)))
-                try source.readAll(into: &piece, at: offset, path: file)
-                try copy.write(piece, at: offset)
-                offset += UInt64(piece.count)
-                // Once for each 256 MiB.
-                if offset % (256 << 20) == 0 { progress(Int(offset * 100 / byteCount)) }
-            }
-            try copy.synchronizeData()
-        }
+        try onDisk { () throws(DiskError) in try disk.createDirectory(backupPath) }
+        try BackupFile.copy(file, to: path, schema: schema, disk: disk, progress: progress)
         return path
     }
 

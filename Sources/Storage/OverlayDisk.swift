@@ -108,6 +108,10 @@ private final class OverlayFile: DiskFile, @unchecked Sendable {
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DiskError) -> Int {
         try mutex.withLock { () throws(DiskError) in
             let count = Int(min(UInt64(buffer.count), length - min(length, offset)))
+            if pages.isEmpty {
+                try readBase(into: UnsafeMutableRawBufferPointer(rebasing: buffer[..<count]), at: offset)
+                return count
+            }
             var done = 0
             while done < count {
                 let (page, start, size) = piece(at: offset + UInt64(done), upTo: count - done)

@@ -33,6 +33,9 @@ extern const int raftoral_open_direct;
 /// fallocate. Unlike posix_fallocate, it fails if the file system does not support it.
 int raftoral_allocate(int descriptor, off_t offset, off_t byte_count);
 
+/// sync_file_range.
+int raftoral_write_back(int descriptor, off_t offset, off_t byte_count, int waits);
+
 /// Releases the memory that is free in the heap, and unmaps the pages of the program and its libraries: those that
 /// are needed again come back from the system's memory, and those that only the start needed do not.
 void raftoral_release_memory(void);

@@ -8,6 +8,8 @@ import RaftoralStorage
 package final class ArchiveSource {
     /// A disk that is almost full keeps no entries for an archive that is older than this.
     private static let fullDiskPatienceMilliseconds: UInt64 = 15_000
+    /// The rate at which an image is read for the archive. Nobody waits for it, and the log needs the same link.
+    private static let uploadBytesPerSecondMax: UInt64 = 64 << 20
 
     /// An image reads every page, and may be the first to find damage.
     var onFailure: (StorageError) -> Void = { _ in }
@@ -153,17 +155,21 @@ package final class ArchiveSource {
     package func makeImage(id: UInt64, partByteCountMax: Int) async throws(StorageError) -> LocalImage {
         let path = "\(stores.directory.backupPath)/\(id).sqlite"
         var milliseconds: Int64?
-        let result = await completed { completion in
-            stores.makeImage(
-                of: group.id, at: path, progress: { [group] _ in milliseconds = group.newestMilliseconds },
-                completion: completion)
+        var result = Result<MadeImage, StorageError>.failure(.closed)
+        let image = ImageMaking(
+            stores: stores, group: group.id, path: path,
+            progress: { [group] _ in milliseconds = milliseconds ?? group.newestMilliseconds })
+        await completed { (done: @escaping (()) -> Void) in
+            image.start {
+                result = $0
+                done(())
+            }
         }
         if case .failure(let error) = result, node.phase != .stopped { onFailure(error) }
         let made = try result.get()
-        let file = FileServer(
-            path, made, environment: node.environment, pieceByteCountMax: partByteCountMax,
-            bytesPerSecondMax: node.limits.node.backupBytesPerSecondMax)
-        return LocalImage(head: made.head, milliseconds: milliseconds ?? group.newestMilliseconds, file: file)
+        made.file.pieceByteCountMax = partByteCountMax
+        made.file.bytesPerSecondMax = min(node.limits.node.backupBytesPerSecondMax, Self.uploadBytesPerSecondMax)
+        return LocalImage(head: made.head, milliseconds: milliseconds ?? group.newestMilliseconds, file: made.file)
     }
 }
 
@@ -178,7 +184,7 @@ package struct LocalImage {
     package var checksum: UInt32 { file.checksum }
 
     package func part(at offset: UInt64) async throws(StorageError) -> [UInt8] {
-        try await (completed { file.read(at: offset, completion: $0) } ?? .failure(.closed)).get()
+        try await completed { file.read(at: offset, completion: $0) }.get().bytes
     }
 
     package func remove() { file.remove() }

@@ -13,6 +13,7 @@ final class GroupStores {
     private let groups: [RaftGroup]
     private let durableLog: DurableLog
     let disk: DiskMonitor
+    let copyPace = CopyPace()
     let verifier = StateVerifier()
 
     init(_ opened: OpenedNode, disk: DiskMonitor) {
@@ -57,6 +58,9 @@ final class GroupStores {
     func update() {
         for group in groups {
             guard let store = stores[group.id], group.damage == nil else { continue }
+            if group.id != .membership {
+                copyPace.observe(last: group.core.lastIndex, applied: group.appliedIndex, now: node.clock.now)
+            }
             // The checkpoint may need as much space again.
             let isJournalTooLarge =
                 store.needsCheckpoint && UInt64(store.journalByteCount) > disk.reserve.availableByteCount / 4

@@ -50,21 +50,29 @@ final class BackupServer {
     private var limits: NodeLimits { node.limits.node }
 
     func register(on router: Router) {
-        router.serve { (call, _: BeginBackupRequest) in
-            self.begin(isCancelled: { call.isCancelled }, completion: { call.complete($0) })
+        router.serve { (call, request: BeginBackupRequest) in
+            self.begin(request, isCancelled: { call.isCancelled }, completion: { call.complete($0) })
         }
         router.serve { (call, _: GetBackupProgressRequest) in
-            let made = self.isMaking ? self.progress : ImageProgress()
+            var made = self.isMaking ? self.progress : ImageProgress()
+            if let file = self.current?.file, !file.isMeasured {
+                made = ImageProgress(copiedByteCount: file.checkedByteCount, byteCount: file.byteCount)
+            }
             call.respond(GetBackupProgressResponse(copiedByteCount: made.copiedByteCount, byteCount: made.byteCount))
         }
-        router.serve { call, request in self.read(request) { call.complete($0) } }
+        router.serve { call, request in
+            self.read(request, isCancelled: { call.isCancelled }, completion: { call.complete($0) })
+        }
         router.serve { call, request in call.respond(self.end(request)) }
     }
 
     // MARK: - Making one
 
     /// - Parameter isCancelled: whether the caller has stopped waiting.
-    func begin(isCancelled: @escaping () -> Bool, completion: @escaping Completion<BeginBackupResponse>) {
+    func begin(
+        _ request: BeginBackupRequest, isCancelled: @escaping () -> Bool,
+        completion: @escaping Completion<BeginBackupResponse>
+    ) {
         if current?.file.isOutdated == true { drop() }
         guard !isMaking, current == nil else {
             return completion(
@@ -81,7 +89,7 @@ final class BackupServer {
             if case .failure(let failure) = result { return refuse(failure.status, completion) }
             membershipGroup.readBarrier { [self] result in
                 if case .failure(let failure) = result { return refuse(failure.status, completion) }
-                make(isCancelled, completion)
+                make(request, isCancelled, completion)
             }
         }
     }
@@ -91,7 +99,10 @@ final class BackupServer {
         completion(.failure(status))
     }
 
-    private func make(_ isCancelled: @escaping () -> Bool, _ completion: @escaping Completion<BeginBackupResponse>) {
+    private func make(
+        _ request: BeginBackupRequest, _ isCancelled: @escaping () -> Bool,
+        _ completion: @escaping Completion<BeginBackupResponse>
+    ) {
         guard !isClosed, !isCancelled() else {
             return refuse(GRPCStatus(code: .unavailable, message: "nobody waits for the backup any more"), completion)
         }
@@ -100,16 +111,13 @@ final class BackupServer {
         let info = BackupInfo(
             clusterID: node.clusterID, node: node.id, program: Version.text,
             createdMilliseconds: node.clock.wallMilliseconds, directory: membership.state.encoded())
-        stores.makeImage(of: group.id, at: path) { [weak self] in
-            self?.progress = $0
-        } prepare: {
-            [schema = stores.schema] disk throws(StorageError) in
-            try BackupFile.make(of: path, info: info, schema: schema, disk: disk)
-        } completion: { [weak self, environment = node.environment] result in
+        let image = ImageMaking(
+            stores: stores, group: group.id, path: path, backup: info, acceptsHeadLast: request.acceptsHeadLast,
+            isCancelled: isCancelled, progress: { [weak self] in self?.progress = $0 })
+        image.start { [weak self] result in
             guard let self, !isClosed, !isCancelled() else {
                 self?.isMaking = false
-                try? result.get().frozen?.thaw.set()
-                FileServer.remove(path, environment)
+                try? result.get().file.remove()
                 return completion(
                     .failure(GRPCStatus(code: .unavailable, message: "this node is shutting down: ask another one")))
             }
@@ -119,40 +127,51 @@ final class BackupServer {
                 completion(.failure(error.backupStatus))
                 onFailure(error)
             case .success(let made):
-                let file = FileServer(
-                    path, made, environment: node.environment,
-                    pieceByteCountMax: limits.backupPieceByteCount, bytesPerSecondMax: limits.backupBytesPerSecondMax)
+                let file = made.file
+                (file.pieceByteCountMax, file.bytesPerSecondMax) = (
+                    limits.backupPieceByteCount, limits.backupBytesPerSecondMax
+                )
                 current = Backup(id: id, file: file)
                 watch(id)
                 completion(
                     .success(
                         BeginBackupResponse(
-                            backupID: id, byteCount: made.byteCount, checksum: made.checksum,
-                            appliedIndex: made.head.metadata.index, nodeID: node.id)))
+                            backupID: id, byteCount: file.byteCount, checksum: file.checksum,
+                            appliedIndex: made.head.metadata.index, nodeID: node.id, sendsHeadLast: !file.isMeasured,
+                            readCountMax: UInt32(clamping: limits.imageReaderCountMax))))
             }
         }
     }
 
     // MARK: - Handing it out
 
-    func read(_ request: ReadBackupRequest, completion: @escaping Completion<ReadBackupResponse>) {
+    func read(
+        _ request: ReadBackupRequest, isCancelled: @escaping () -> Bool,
+        completion: @escaping Completion<ReadBackupResponse>
+    ) {
         guard let backup = current, backup.id == request.backupID else { return completion(.failure(unknown)) }
-        guard backup.file.readerCount == 0 else {
+        guard backup.file.readerCount < limits.imageReaderCountMax else {
             return completion(
                 .failure(
-                    GRPCStatus(code: .resourceExhausted, message: "a piece of this backup is being read: one at a time")
+                    GRPCStatus(
+                        code: .resourceExhausted,
+                        message: "too many pieces of this backup are being read: request fewer at a time")
                 ))
         }
-        backup.file.read(at: request.offset) { [weak self] result in
+        // The store may have been repaired since an earlier read found damage.
+        let wasOutdated = backup.file.isOutdated
+        backup.file.read(at: request.offset, isCancelled: isCancelled) { [weak self] result in
             switch result {
-            case .success(let piece)?:
-                let response = ReadBackupResponse(data: piece, checksum: StateFiles.checksumOf(piece))
-                guard let self, !piece.isEmpty, request.offset &+ UInt64(piece.count) == backup.file.byteCount else {
-                    return completion(.success(response))
-                }
+            case .success(let piece):
+                let response = ReadBackupResponse(
+                    data: piece.bytes, checksum: StateFiles.checksumOf(piece.bytes), head: piece.head,
+                    totalChecksum: piece.totalChecksum)
+                guard let self, piece.isLast else { return completion(.success(response)) }
                 recordBackup { completion(.success(response)) }
-            case .failure(let error)?: completion(.failure(error.backupStatus))
-            case nil: completion(.failure(GRPCStatus(code: .notFound, message: "the backup is gone")))
+            case .failure(.closed): completion(.failure(GRPCStatus(code: .notFound, message: "the backup is gone")))
+            case .failure(let error):
+                completion(.failure(error.backupStatus))
+                if let self, !isClosed, !wasOutdated { onFailure(error) }
             }
         }
     }

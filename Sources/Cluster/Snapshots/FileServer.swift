@@ -1,3 +1,4 @@
+import DequeModule
 import RaftoralBase
 import RaftoralStorage
 
@@ -13,82 +14,111 @@ struct Pacer {
     }
 }
 
-/// A file that is handed out by pieces at a bounded rate, and goes when nobody needs it any more. Confined to the loop.
+/// Reads an image off the loop, one piece at a time and at the node's pace. Confined to the loop.
 final class FileServer {
-    let path: String
-    let byteCount: UInt64
-    /// CRC-32C of the whole file.
-    let checksum: UInt32
-    private let frozen: FrozenStore?
-    private let environment: Environment
-    private let pieceByteCountMax: Int
-    private let bytesPerSecondMax: UInt64
-    private var pacer = Pacer()
-    private(set) var lastUsed: Nanoseconds
-    private(set) var readerCount = 0
-    private var isGone = false
-
-    init(
-        _ path: String, _ image: MadeImage, environment: Environment, pieceByteCountMax: Int,
-        bytesPerSecondMax: UInt64
-    ) {
-        self.path = path
-        (byteCount, checksum, frozen) = (image.byteCount, image.checksum, image.frozen)
-        self.environment = environment
-        self.pieceByteCountMax = pieceByteCountMax
-        self.bytesPerSecondMax = bytesPerSecondMax
-        lastUsed = environment.clock.now
+    private struct Job {
+        let byteCount: Int
+        /// The bytes for which it counts at the node's pace.
+        let cost: Int
+        let run: () -> Void
     }
 
-    /// The file was the store itself, and has changed.
-    var isOutdated: Bool { frozen?.failure != nil }
+    /// That of the store, until the image is measured.
+    private(set) var byteCount: UInt64 = 0
+    /// CRC-32C of the whole file, once it is measured.
+    private(set) var checksum: UInt32 = 0
+    private(set) var checkedByteCount: UInt64 = 0
+    private(set) var isMeasured = false
+    var pieceByteCountMax: Int
+    var bytesPerSecondMax: UInt64
+    private let image: StateImage
+    private let environment: Environment
+    private let pace: CopyPace
+    private var pacer = Pacer()
+    private var lastUsed: Nanoseconds
+    /// The first one is under way.
+    private var jobs: Deque<Job> = []
+    private var failure: StorageError?
+
+    init(_ image: StateImage, pace: CopyPace, node: NodeContext) {
+        (self.image, self.pace, environment, lastUsed) = (image, pace, node.environment, node.clock.now)
+        (pieceByteCountMax, bytesPerSecondMax) = (
+            node.limits.node.imagePieceByteCount, node.limits.node.imageBytesPerSecondMax
+        )
+    }
+
+    var readerCount: Int { jobs.count }
+
+    /// No further read can succeed.
+    var isOutdated: Bool { failure != nil || image.source.isOutdated }
 
     /// Without a reader for so long.
     var idleTime: Nanoseconds { readerCount > 0 ? 0 : environment.clock.now - lastUsed }
 
-    /// The piece from `offset` on, when its time has come; nil when the file is gone. Empty at the end of the file only.
-    func read(at offset: UInt64, completion: @escaping (Result<[UInt8], StorageError>?) -> Void) {
-        readerCount += 1
-        let now = environment.clock.now
-        lastUsed = now
-        let count = min(UInt64(pieceByteCountMax), byteCount - min(offset, byteCount))
-        let pause = pacer.take(count, bytesPerSecondMax: bytesPerSecondMax, now: now)
-        if pause == 0 { return readNow(offset, completion) }
-        _ = environment.clock.schedule(after: pause) { [self] in readNow(offset, completion) }
+    /// The piece from `offset` on, which is empty only at the end of the file. It fails with `.closed` once the file is removed.
+    func read(
+        at offset: UInt64, isCancelled: @escaping () -> Bool = { false },
+        completion: @escaping (Result<StateImage.Piece, StorageError>) -> Void
+    ) {
+        let count =
+            isMeasured
+            ? max(1, Int(min(UInt64(pieceByteCountMax), byteCount - min(offset, byteCount)))) : pieceByteCountMax
+        perform(byteCount: count, cost: count, isCancelled: isCancelled) {
+            [pieceByteCountMax] image throws(StorageError) in
+            try image.read(at: offset, byteCountMax: pieceByteCountMax)
+        } completion: {
+            completion($0)
+        }
     }
 
-    private func readNow(_ offset: UInt64, _ completion: @escaping (Result<[UInt8], StorageError>?) -> Void) {
-        if isGone {
-            readerCount -= 1
-            return completion(nil)
-        }
-        environment.work.perform {
-            [path, pieceByteCountMax, disk = frozen?.disk ?? environment.disk] () -> Result<[UInt8], StorageError> in
-            do throws(StorageError) {
-                return .success(
-                    try StateFiles.readPiece(path, at: offset, byteCountMax: pieceByteCountMax, disk: disk))
-            } catch {
-                return .failure(error)
-            }
-        } completion: { [self] result in
-            readerCount -= 1
+    /// Runs `body` on another thread until it returns a value. Its first error ends the image.
+    /// - Parameter isCancelled: is asked before each run.
+    func perform<Output: Sendable>(
+        byteCount: Int = 0, cost: Int = 0, isCancelled: @escaping () -> Bool,
+        _ body: @escaping @Sendable (StateImage) throws(StorageError) -> Output?,
+        completion: @escaping (Result<Output, StorageError>) -> Void
+    ) {
+        if let failure { return completion(.failure(failure)) }
+        let finish = { [self] (result: Result<Output, StorageError>) in
+            jobs.removeFirst()
             lastUsed = environment.clock.now
-            completion(isGone ? nil : frozen?.failure.map { .failure($0) } ?? result)
+            startNext()
+            completion(result)
         }
+        let run = { [self] in
+            if failure != nil || isCancelled() { return finish(.failure(failure ?? .closed)) }
+            environment.work.perform { [image] in
+                Result { () throws(StorageError) in try body(image) }
+            } completion: { [self] (result: Result<Output?, StorageError>) in
+                (self.byteCount, checksum) = (image.byteCount, image.checksum)
+                (checkedByteCount, isMeasured) = (image.checkedByteCount, image.isMeasured)
+                if case .failure(let error) = result { failure = failure ?? error }
+                if let failure { return finish(.failure(failure)) }
+                if case .success(let output?) = result { finish(.success(output)) } else { startNext() }
+            }
+        }
+        jobs.append(Job(byteCount: byteCount, cost: cost, run: run))
+        if jobs.count == 1 { startNext() }
     }
 
-    /// One that stays goes at the next start.
+    private func startNext() {
+        guard let job = jobs.first else {
+            if failure != nil { environment.work.perform({ [image] in image.remove() }, completion: { _ in }) }
+            return
+        }
+        if failure != nil { return job.run() }
+        let now = environment.clock.now
+        let pause = max(
+            pacer.take(UInt64(job.byteCount), bytesPerSecondMax: bytesPerSecondMax, now: now),
+            pace.take(UInt64(job.cost), now: now))
+        // Timers are no more precise than this. The pause is added to that of the next piece.
+        if pause < .milliseconds(1) { return job.run() }
+        _ = environment.clock.schedule(after: pause, job.run)
+    }
+
     func remove() {
-        isGone = true
-        frozen?.thaw.set()
-        Self.remove(path, environment)
-    }
-
-    static func remove(_ path: String, _ environment: Environment) {
-        let disk = environment.disk
-        environment.work.perform {
-            try? StateFiles.remove(path, disk)
-        } completion: { _ in
-        }
+        guard failure == nil else { return }
+        failure = .closed
+        if jobs.isEmpty { startNext() }
     }
 }

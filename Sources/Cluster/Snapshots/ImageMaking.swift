@@ -2,19 +2,15 @@ import RaftoralBase
 import RaftoralStorage
 
 /// A whole image of a group's state store.
-struct MadeImage: Sendable {
-    var head: StateHead
-    var byteCount: UInt64
-    /// CRC-32C of the file.
-    var checksum: UInt32
-    /// Nil: the image is a copy on the node's disk.
-    var frozen: FrozenStore?
+struct MadeImage {
+    let head: StateHead
+    let file: FileServer
 }
 
 struct ImageProgress {
     var copiedByteCount: UInt64 = 0
     var byteCount: UInt64 = 0
-    /// Nil until all is copied.
+    /// Of the image; nil until it is known.
     var index: LogIndex?
 }
 
@@ -37,90 +33,75 @@ package final class ProgressReport {
     }
 }
 
-extension GroupStores {
-    /// Brings the state store up to what the group has applied now, or further, and copies it to `path`, at a bounded
-    /// rate and without holding up the loop. After a failure nothing is left there. `prepare` changes the copy before it
-    /// is measured, on another thread. `progress` hears of each piece; with the last one, of the index that the image holds.
-    /// Without space for a copy, the file of the store itself is the image.
-    func makeImage(
-        of group: GroupID, at path: String, progress: @escaping (ImageProgress) -> Void,
-        prepare: @escaping @Sendable (any Disk) throws(StorageError) -> Void = { _ in },
-        completion: @escaping (Result<MadeImage, StorageError>) -> Void
-    ) {
-        whenCurrent(group) { [weak self] result in
-            guard let self else { return }
+/// Makes an image of everything that a group has applied now, or more, without copying its store.
+///
+/// It reads every page once, for the checksum that a reader gets first. After a failure nothing is left at `path`.
+struct ImageMaking {
+    typealias Completion = (Result<MadeImage, StorageError>) -> Void
+
+    let stores: GroupStores
+    let group: GroupID
+    let path: String
+    var backup: BackupInfo?
+    /// The reader of the backup does not need the size and the checksum first.
+    var acceptsHeadLast = false
+    var isCancelled: () -> Bool = { false }
+    /// The first call comes as soon as the state in the image is fixed.
+    var progress: (ImageProgress) -> Void = { _ in }
+
+    private var isOver: Bool { stores.node.phase == .stopped || isCancelled() }
+
+    func start(completion: @escaping Completion) {
+        stores.whenCurrent(group) { result in
             let store: GroupStore
             do throws(StorageError) { store = try result.get() } catch { return completion(.failure(error)) }
-            guard group == .membership || disk.reserve.hasSpaceForCopy else {
-                return store.freeze { [weak self, schema] result in
-                    switch result {
-                    case .success(let frozen):
-                        self?.measure(path, frozen, prepare, completion) { () throws(StorageError) in
-                            try frozen.show(at: path, group: group, schema: schema)
-                        }
-                    case .failure(let error): completion(.failure(error))
-                    }
-                }
-            }
-            let image = StateImage(path, disk: node.environment.disk)
-            let report = ProgressReport("copying the state", of: group, node)
-            let didCopy = { (index: LogIndex?) in
-                let (all, left) = image.progress
-                report.update(all - min(all, left), of: all)
-                progress(ImageProgress(copiedByteCount: all - min(all, left), byteCount: all, index: index))
-            }
-            advance(image, of: store, Pacer(), didCopy) { [weak self] result in
-                guard let self else { return }
-                switch result {
-                case .success(let head): measure(path, nil, prepare, completion) { head }
-                case .failure(let error): completion(.failure(error))
-                }
+            // At worst every page changes while the store is pinned.
+            if group == .membership || stores.disk.reserve.hasSpaceForCopy {
+                store.pin(at: path) { open($0, index: try? $0.get().head.metadata.index, completion) }
+            } else {
+                store.freeze { open($0, index: nil, completion) }
             }
         }
     }
 
-    private func advance(
-        _ image: StateImage, of store: GroupStore, _ pacer: Pacer, _ didCopy: @escaping (LogIndex?) -> Void,
-        completion: @escaping (Result<StateHead, StorageError>) -> Void
+    private func open(
+        _ source: Result<some ImageSource, StorageError>, index: LogIndex?, _ completion: @escaping Completion
     ) {
-        var pacer = pacer
-        let byteCount = UInt64(node.limits.node.imagePieceByteCount)
-        let pause = pacer.take(
-            byteCount, bytesPerSecondMax: node.limits.node.imageBytesPerSecondMax, now: node.clock.now)
-        let step = { [weak self] in
-            guard let self else { return }
-            store.advance(image, byteCount: Int(byteCount)) { [weak self] result in
-                if case .success(let head) = result { didCopy(head?.metadata.index) }
-                switch result {
-                case .success(nil): self?.advance(image, of: store, pacer, didCopy, completion: completion)
-                case .success(let head?): completion(.success(head))
-                case .failure(let error): completion(.failure(error))
-                }
-            }
+        let image: StateImage
+        do throws(StorageError) { image = StateImage(of: try source.get(), at: path) } catch {
+            return completion(.failure(error))
         }
-        if pause == 0 { return step() }
-        _ = node.clock.schedule(after: pause, step)
+        progress(ImageProgress(index: index))
+        let file = FileServer(image, pace: stores.copyPace, node: stores.node)
+        let finish = { (result: Result<StateHead, StorageError>) in
+            if case .failure = result { file.remove() }
+            completion(result.map { MadeImage(head: $0, file: file) })
+        }
+        file.perform(isCancelled: { isOver }) {
+            [group, schema = stores.schema, backup] image throws(StorageError) -> StateHead? in
+            try image.open(group: group, schema: schema, backup: backup)
+        } completion: { result in
+            guard case .success(let head) = result, !(acceptsHeadLast && image.isRewritten) else {
+                return finish(result)
+            }
+            measure(file, head, finish)
+        }
     }
 
     private func measure(
-        _ path: String, _ frozen: FrozenStore?, _ prepare: @escaping @Sendable (any Disk) throws(StorageError) -> Void,
-        _ completion: @escaping (Result<MadeImage, StorageError>) -> Void,
-        readHead: @escaping @Sendable () throws(StorageError) -> StateHead
+        _ file: FileServer, _ head: StateHead, _ completion: @escaping (Result<StateHead, StorageError>) -> Void
     ) {
-        let disk = frozen?.disk ?? node.environment.disk
-        node.environment.work.perform { () -> Result<MadeImage, StorageError> in
-            do throws(StorageError) {
-                let head = try readHead()
-                try prepare(disk)
-                let (byteCount, checksum) = try StateFiles.measure(path, disk: disk)
-                if let failure = frozen?.failure { throw failure }
-                return .success(MadeImage(head: head, byteCount: byteCount, checksum: checksum, frozen: frozen))
-            } catch {
-                try? StateFiles.remove(path, disk)
-                defer { frozen?.thaw.set() }
-                // A file that has changed meanwhile only looks damaged.
-                return .failure(frozen?.failure ?? error)
-            }
+        let (report, count) = (ProgressReport("checking the state", of: group, stores.node), file.pieceByteCountMax)
+        // A piece that is only read disturbs much less than one that is also sent and written.
+        file.perform(byteCount: count, cost: count / 4) {
+            report.update(file.checkedByteCount, of: file.byteCount)
+            progress(
+                ImageProgress(
+                    copiedByteCount: file.checkedByteCount, byteCount: file.byteCount, index: head.metadata.index))
+            return isOver
+        } _: { image throws(StorageError) -> StateHead? in
+            try image.measure(byteCountMax: count)
+            return image.isMeasured ? head : nil
         } completion: {
             completion($0)
         }

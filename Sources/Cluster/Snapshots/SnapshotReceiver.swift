@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralRaft
 import RaftoralStorage
 import RaftoralMessages
@@ -22,6 +23,7 @@ final class SnapshotReceiver {
         /// This node has asked for it, and the sender need not be a leader.
         var isRequested = false
         var report: ProgressReport?
+        var pieces: ReadAhead<[UInt8]>?
 
         init(
             _ message: Message, _ metadata: SnapshotMetadata, _ reference: ImageReference, _ receiver: ImageReceiver,
@@ -153,6 +155,7 @@ final class SnapshotReceiver {
             disk: node.environment.disk)
         let fetch = Fetch(message, snapshot.metadata, reference, receiver, now: now)
         fetches[group.id] = fetch
+        fetch.pieces = pieces(of: reference, group.id, from: message.from)
         fetch.report = ProgressReport("fetching the state", of: group.id, node)
         node.log(
             .debug, "fetches the state",
@@ -170,17 +173,20 @@ final class SnapshotReceiver {
     private func next(_ fetch: Fetch, _ group: RaftGroup) {
         guard isCurrent(fetch, group) else { return }
         if fetch.offset == fetch.reference.byteCount { return finish(fetch, group) }
-        let request = ReadImageRequest(
-            groupID: group.id, imageID: fetch.reference.imageID, offset: fetch.offset, fromNodeID: node.id)
-        let peer = fetch.message.from
-        guard let address = peers.address(of: peer) else {
-            return take(
-                .failure(GRPCStatus(.unavailable, "the address of node \(peer) is not known yet")), fetch, group)
+        fetch.pieces?.read(at: fetch.offset) { [weak self, weak fetch] in if let fetch { self?.take($0, fetch, group) }
         }
-        peers.links.call(
-            RaftServicePath.readImage, request.encoded(), to: peer, at: address,
-            timeout: .milliseconds(limits.imagePieceTimeoutMilliseconds)
-        ) { [weak self] result in self?.take(result, fetch, group) }
+    }
+
+    private func pieces(of image: ImageReference, _ group: GroupID, from peer: NodeID) -> ReadAhead<[UInt8]> {
+        ReadAhead(upTo: image.byteCount, clock: node.clock) { [weak self] offset, completion in
+            guard let self, let address = peers.address(of: peer) else {
+                return completion(.failure(GRPCStatus(.unavailable, "the address of node \(peer) is not known yet")))
+            }
+            let request = ReadImageRequest(groupID: group, imageID: image.imageID, offset: offset, fromNodeID: node.id)
+            peers.links.call(
+                RaftServicePath.readImage, request.encoded(), to: peer, at: address,
+                timeout: .milliseconds(limits.imagePieceTimeoutMilliseconds), completion: completion)
+        }
     }
 
     private func take(_ result: Result<[UInt8], GRPCStatus>, _ fetch: Fetch, _ group: RaftGroup) {

@@ -92,28 +92,28 @@ final class SnapshotSender {
         making[group.id] = ImageProgress()
         let id = UInt64.random(in: 1...(.max >> 1), using: &node.random)
         let path = "\(stores.directory.backupPath)/\(group.id)-\(id).image"
-        stores.makeImage(of: group.id, at: path) { [weak self] in
-            self?.making[group.id] = $0
-        } completion: { [weak self, environment = node.environment] result in
-            guard let self, !isClosed else { return FileServer.remove(path, environment) }
+        let image = ImageMaking(
+            stores: stores, group: group.id, path: path, progress: { [weak self] in self?.making[group.id] = $0 })
+        image.start { [weak self] result in
+            guard let self, !isClosed else {
+                try? result.get().file.remove()
+                return
+            }
             making[group.id] = nil
             node.log.attempted(result, "cannot make an image of the state", of: group.id)
             switch result {
-            case .success(let made): take(made, id, path, of: group)
+            case .success(let made): take(made, id, of: group)
             case .failure(let error): recordFailure(error, of: group)
             }
         }
     }
 
-    private func take(_ made: MadeImage, _ id: UInt64, _ path: String, of group: RaftGroup) {
-        let file = FileServer(
-            path, made, environment: node.environment,
-            pieceByteCountMax: limits.imagePieceByteCount, bytesPerSecondMax: limits.imageBytesPerSecondMax)
-        images[group.id, default: []].append(Image(id: id, metadata: made.head.metadata, file: file, madeAt: now))
+    private func take(_ made: MadeImage, _ id: UInt64, of group: RaftGroup) {
+        images[group.id, default: []].append(Image(id: id, metadata: made.head.metadata, file: made.file, madeAt: now))
         node.metrics.images.made += 1
         node.log(
             .debug, "made an image of the state",
-            ["group": "\(group.id)", "index": "\(made.head.metadata.index)", "bytes": "\(made.byteCount)"])
+            ["group": "\(group.id)", "index": "\(made.head.metadata.index)", "bytes": "\(made.file.byteCount)"])
         group.core.snapshotBecameAvailable()
         node.requestTurn()
     }
@@ -159,14 +159,15 @@ final class SnapshotSender {
         }
         let receiver = Receiver(node: request.fromNodeID, group: request.groupID)
         if receivers[receiver] != nil { receivers[receiver] = now }
-        image.file.read(at: request.offset) { [counts = node.metrics.images] result in
+        image.file.read(at: request.offset) { [weak self, counts = node.metrics.images] result in
             switch result {
-            case .success(let piece)?:
-                counts.sentBytes += UInt64(piece.count)
-                completion(.success(ReadImageResponse(data: piece, checksum: StateFiles.checksumOf(piece))))
-            case .failure(let error)?:
+            case .success(let piece):
+                counts.sentBytes += UInt64(piece.bytes.count)
+                completion(.success(ReadImageResponse(data: piece.bytes, checksum: StateFiles.checksumOf(piece.bytes))))
+            case .failure(.closed): completion(.failure(GRPCStatus(code: .notFound, message: "the image is gone")))
+            case .failure(let error):
                 completion(.failure(GRPCStatus(code: .internalError, message: "the image cannot be read: \(error)")))
-            case nil: completion(.failure(GRPCStatus(code: .notFound, message: "the image is gone")))
+                if let self, !isClosed, let group = groups[request.groupID] { recordFailure(error, of: group) }
             }
         }
     }

@@ -26,8 +26,8 @@ public enum ClusterRestore {
         }
         var random = SeededRandom(seed: randomSeed)
         let group = GroupID.firstWorkflows
-        let copy = try copy(file, directory, report)
         defer { try? directory.dropBackups() }
+        let copy = try copy(file, directory, machines.schema, report)
         report("checking every page of the backup")
         let (state, info) = try read(file, copy, group, machines.schema, disk)
         let machine = machines.make(group)
@@ -70,11 +70,13 @@ public enum ClusterRestore {
     }
 
     /// SQLite may write to what it opens.
-    private static func copy(_ file: String, _ directory: DataDirectory, _ report: (String) -> Void) throws(NodeError)
+    private static func copy(
+        _ file: String, _ directory: DataDirectory, _ schema: StateSchema, _ report: (String) -> Void
+    ) throws(NodeError)
         -> String
     {
         do throws(StorageError) {
-            return try directory.copyBackup(file) { report("copying the backup: \($0) %") }
+            return try directory.copyBackup(file, schema: schema) { report("copying the backup: \($0) %") }
         } catch {
             throw cannotUse(file, error)
         }

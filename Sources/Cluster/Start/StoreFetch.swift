@@ -82,14 +82,19 @@ struct StoreFetch {
         let (directory, disk) = (starter.dataDirectory.statePath, starter.environment.disk)
         let receiver = ImageReceiver(
             group, snapshot.metadata, byteCount: reference.byteCount, directory: directory, disk: disk)
+        let pieces = ReadAhead<ReadImageResponse>(upTo: reference.byteCount, clock: starter.environment.clock) {
+            offset, completion in
+            let request = ReadImageRequest(
+                groupID: group, imageID: reference.imageID, offset: offset, fromNodeID: identity.nodeID)
+            client.call(
+                RaftServicePath.readImage, request, ReadImageResponse.self,
+                timeout: .milliseconds(limits.node.imagePieceTimeoutMilliseconds), completion: completion)
+        }
         do {
             var offset: UInt64 = 0
             while offset < reference.byteCount {
-                let request = ReadImageRequest(
-                    groupID: group, imageID: reference.imageID, offset: offset, fromNodeID: identity.nodeID)
-                let piece = try await client.call(
-                    RaftServicePath.readImage, request, ReadImageResponse.self,
-                    timeout: .milliseconds(limits.node.imagePieceTimeoutMilliseconds))
+                try Task.checkCancellation()
+                let piece = try await completed { pieces.read(at: offset, completion: $0) }.get()
                 if piece.data.isEmpty { break }
                 try receiver.append(piece.data)
                 offset += UInt64(piece.data.count)

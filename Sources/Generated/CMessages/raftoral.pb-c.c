@@ -13252,9 +13252,29 @@ const ProtobufCMessageDescriptor raftoral__transfer_leader_response__descriptor 
   (ProtobufCMessageInit) raftoral__transfer_leader_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define raftoral__begin_backup_request__field_descriptors NULL
-#define raftoral__begin_backup_request__field_indices_by_name NULL
-#define raftoral__begin_backup_request__number_ranges NULL
+static const ProtobufCFieldDescriptor raftoral__begin_backup_request__field_descriptors[1] =
+{
+  {
+    "accepts_head_last",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__BeginBackupRequest, accepts_head_last),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__begin_backup_request__field_indices_by_name[] = {
+  0,   /* field[0] = accepts_head_last */
+};
+static const ProtobufCIntRange raftoral__begin_backup_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor raftoral__begin_backup_request__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -13263,14 +13283,14 @@ const ProtobufCMessageDescriptor raftoral__begin_backup_request__descriptor =
   "Raftoral__BeginBackupRequest",
   "raftoral",
   sizeof(Raftoral__BeginBackupRequest),
-  0,
+  1,
   raftoral__begin_backup_request__field_descriptors,
   raftoral__begin_backup_request__field_indices_by_name,
-  0,  raftoral__begin_backup_request__number_ranges,
+  1,  raftoral__begin_backup_request__number_ranges,
   (ProtobufCMessageInit) raftoral__begin_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__begin_backup_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__begin_backup_response__field_descriptors[7] =
 {
   {
     "backup_id",
@@ -13332,6 +13352,30 @@ static const ProtobufCFieldDescriptor raftoral__begin_backup_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sends_head_last",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__BeginBackupResponse, sends_head_last),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "read_count_max",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__BeginBackupResponse, read_count_max),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__begin_backup_response__field_indices_by_name[] = {
   3,   /* field[3] = applied_index */
@@ -13339,11 +13383,13 @@ static const unsigned raftoral__begin_backup_response__field_indices_by_name[] =
   1,   /* field[1] = byte_count */
   2,   /* field[2] = checksum */
   4,   /* field[4] = node_id */
+  6,   /* field[6] = read_count_max */
+  5,   /* field[5] = sends_head_last */
 };
 static const ProtobufCIntRange raftoral__begin_backup_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__begin_backup_response__descriptor =
 {
@@ -13353,7 +13399,7 @@ const ProtobufCMessageDescriptor raftoral__begin_backup_response__descriptor =
   "Raftoral__BeginBackupResponse",
   "raftoral",
   sizeof(Raftoral__BeginBackupResponse),
-  5,
+  7,
   raftoral__begin_backup_response__field_descriptors,
   raftoral__begin_backup_response__field_indices_by_name,
   1,  raftoral__begin_backup_response__number_ranges,
@@ -13480,7 +13526,7 @@ const ProtobufCMessageDescriptor raftoral__read_backup_request__descriptor =
   (ProtobufCMessageInit) raftoral__read_backup_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__read_backup_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raftoral__read_backup_response__field_descriptors[4] =
 {
   {
     "data",
@@ -13506,15 +13552,41 @@ static const ProtobufCFieldDescriptor raftoral__read_backup_response__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "head",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ReadBackupResponse, head),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "total_checksum",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ReadBackupResponse, total_checksum),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__read_backup_response__field_indices_by_name[] = {
   1,   /* field[1] = checksum */
   0,   /* field[0] = data */
+  2,   /* field[2] = head */
+  3,   /* field[3] = total_checksum */
 };
 static const ProtobufCIntRange raftoral__read_backup_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raftoral__read_backup_response__descriptor =
 {
@@ -13524,7 +13596,7 @@ const ProtobufCMessageDescriptor raftoral__read_backup_response__descriptor =
   "Raftoral__ReadBackupResponse",
   "raftoral",
   sizeof(Raftoral__ReadBackupResponse),
-  2,
+  4,
   raftoral__read_backup_response__field_descriptors,
   raftoral__read_backup_response__field_indices_by_name,
   1,  raftoral__read_backup_response__number_ranges,

@@ -4750,7 +4750,11 @@ extension TransferLeaderResponse: ProtobufMessage {
 
 /// Makes a backup of everything acknowledged before this call.
 public struct BeginBackupRequest: WireMessage {
-    public init() {
+    /// The caller can write the beginning of the file last, which saves the node a pass over its store.
+    public var acceptsHeadLast: Bool
+
+    public init(acceptsHeadLast: Bool = false) {
+        self.acceptsHeadLast = acceptsHeadLast
     }
 }
 
@@ -4768,11 +4772,13 @@ extension BeginBackupRequest: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            acceptsHeadLast: raw.pointee.accepts_head_last != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.acceptsHeadLast { writer.varint(1, self.acceptsHeadLast ? 1 : 0) }
     }
 }
 
@@ -4787,13 +4793,19 @@ public struct BeginBackupResponse: WireMessage {
     public var appliedIndex: LogIndex
     /// Who made it.
     public var nodeID: NodeID
+    /// The last piece has `head`; byte_count is that of the state store, and checksum is 0.
+    public var sendsHeadLast: Bool
+    /// Calls of ReadBackup that may be open at once; 0 means 1.
+    public var readCountMax: UInt32
 
-    public init(backupID: UInt64 = 0, byteCount: UInt64 = 0, checksum: UInt32 = 0, appliedIndex: LogIndex = 0, nodeID: NodeID = 0) {
+    public init(backupID: UInt64 = 0, byteCount: UInt64 = 0, checksum: UInt32 = 0, appliedIndex: LogIndex = 0, nodeID: NodeID = 0, sendsHeadLast: Bool = false, readCountMax: UInt32 = 0) {
         self.backupID = backupID
         self.byteCount = byteCount
         self.checksum = checksum
         self.appliedIndex = appliedIndex
         self.nodeID = nodeID
+        self.sendsHeadLast = sendsHeadLast
+        self.readCountMax = readCountMax
     }
 }
 
@@ -4816,11 +4828,15 @@ extension BeginBackupResponse: ProtobufMessage {
             byteCount: raw.pointee.byte_count,
             checksum: raw.pointee.checksum,
             appliedIndex: try FieldReader.identifier(raw.pointee.applied_index, "raftoral.BeginBackupResponse.applied_index"),
-            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.BeginBackupResponse.node_id"))
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.BeginBackupResponse.node_id"),
+            sendsHeadLast: raw.pointee.sends_head_last != 0,
+            readCountMax: raw.pointee.read_count_max)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.readCountMax != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.readCountMax)) }
+        if self.sendsHeadLast { writer.varint(6, self.sendsHeadLast ? 1 : 0) }
         if self.nodeID.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
         if self.appliedIndex.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
         if self.checksum != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.checksum)) }
@@ -4936,10 +4952,16 @@ public struct ReadBackupResponse: WireMessage {
     public var data: [UInt8]
     /// CRC-32C of data.
     public var checksum: UInt32
+    /// In the last piece, with sends_head_last: replaces the zeros at the beginning of the file.
+    public var head: [UInt8]
+    /// With head: CRC-32C of the data of all pieces, followed by head.
+    public var totalChecksum: UInt32
 
-    public init(data: [UInt8] = [], checksum: UInt32 = 0) {
+    public init(data: [UInt8] = [], checksum: UInt32 = 0, head: [UInt8] = [], totalChecksum: UInt32 = 0) {
         self.data = data
         self.checksum = checksum
+        self.head = head
+        self.totalChecksum = totalChecksum
     }
 }
 
@@ -4959,11 +4981,15 @@ extension ReadBackupResponse: ProtobufMessage {
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
         self.init(
             data: FieldReader.bytes(raw.pointee.data),
-            checksum: raw.pointee.checksum)
+            checksum: raw.pointee.checksum,
+            head: FieldReader.bytes(raw.pointee.head),
+            totalChecksum: raw.pointee.total_checksum)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.totalChecksum != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.totalChecksum)) }
+        if !self.head.isEmpty { writer.bytes(3, self.head) }
         if self.checksum != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.checksum)) }
         if !self.data.isEmpty { writer.bytes(1, self.data) }
     }

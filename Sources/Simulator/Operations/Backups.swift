@@ -32,9 +32,10 @@ final class Backups {
         isFetching = true
         let checker = simulation.checker
         let (disk, acknowledged) = (member.disk.copy(), checker.entries.last?.index ?? 0)
+        let request = BeginBackupRequest(acceptsHeadLast: acknowledged.rawValue % 2 == 0)
         simulation.operators.connect(to: member.address) { [self] client in
             client.call(
-                ClusterServicePath.beginBackup, BeginBackupRequest(), BeginBackupResponse.self,
+                ClusterServicePath.beginBackup, request, BeginBackupResponse.self,
                 timeout: Self.callTimeout
             ) { [self] result in
                 guard let begun = try? result.get() else { return giveUp(client, "\(result)") }
@@ -42,10 +43,10 @@ final class Backups {
                 if index < acknowledged {
                     checker.fail(Self.rule, "it ends at index \(index), and \(acknowledged) was applied")
                 }
-                read(begun, after: [], client) { [self] file in
+                read(begun, after: [], client) { [self] file, isIntact in
                     // A byte may have flipped in the file meanwhile. The command or the restore would then refuse it.
                     guard simulation.damage?.member !== member else { return }
-                    guard StateFiles.checksumOf(file) == begun.checksum else {
+                    guard isIntact else {
                         return checker.fail(Self.rule, "the file from \(member.host) has another checksum")
                     }
                     simulation.operators.log.record("has a backup of index \(index) from \(member.host)")
@@ -61,15 +62,20 @@ final class Backups {
 
     private func read(
         _ backup: BeginBackupResponse, after earlier: [UInt8], _ client: NodeClient,
-        completion: @escaping ([UInt8]) -> Void
+        completion: @escaping ([UInt8], _ isIntact: Bool) -> Void
     ) {
         let request = ReadBackupRequest(backupID: backup.backupID, offset: UInt64(earlier.count))
         client.call(ClusterServicePath.readBackup, request, ReadBackupResponse.self, timeout: Self.callTimeout) {
             [self] result in
-            guard let piece = try? result.get().data else { return giveUp(client, "\(result)") }
-            guard piece.isEmpty else { return read(backup, after: earlier + piece, client, completion: completion) }
+            guard let piece = try? result.get() else { return giveUp(client, "\(result)") }
+            let file = earlier + piece.data
+            guard piece.data.isEmpty || !piece.head.isEmpty else {
+                return read(backup, after: file, client, completion: completion)
+            }
             isFetching = false
-            completion(earlier)
+            let checksum = backup.sendsHeadLast ? piece.totalChecksum : backup.checksum
+            completion(
+                piece.head + file.dropFirst(piece.head.count), StateFiles.checksumOf(file + piece.head) == checksum)
             client.call(
                 ClusterServicePath.endBackup, EndBackupRequest(backupID: backup.backupID), EndBackupResponse.self,
                 timeout: Self.callTimeout

@@ -36,8 +36,17 @@ public enum BackupFile {
     package static func make(
         of path: String, info: BackupInfo, schema: StateSchema, disk: any Disk
     ) throws(StorageError) {
-        let database = try StateDatabase(path, disk: disk, cacheByteCount: cacheByteCount)
-        defer { database.close() }
+        var rewrite = try describe(path, info: info, schema: schema, disk: disk)
+        try rewrite?.write(to: path, disk: disk)
+    }
+
+    /// Adds the table and the views of a backup to an image. Returns nil if that completes the backup, and otherwise the rewrite
+    /// that unpacks its rows. After an error the image is unusable. Blocks.
+    static func describe(_ path: String, info: BackupInfo, schema: StateSchema, disk: any Disk) throws(StorageError)
+        -> DatabaseRewrite?
+    {
+        // Without a journal the one file is all of it, and a reader need not write beside it.
+        let database = try StateDatabase(path, disk: disk, cacheByteCount: cacheByteCount, journal: .none)
         try database.transaction { () throws(StorageError) in
             try database.run(table)
             try database.execute(
@@ -46,8 +55,55 @@ public enum BackupFile {
                 .bytes(info.directory))
             for tables in schema.tables { try tables.describeInBackup(database) }
         }
-        // So that the one file is all of it, and whoever opens it need not write beside it.
-        try database.run("PRAGMA journal_mode = DELETE")
+        return try rewrite(database, with: schema.tables.map { $0.unpacking }, isShrinkable: false)
+    }
+
+    private static func rewrite(_ database: StateDatabase, with makers: [Tables.RowChanges], isShrinkable: Bool)
+        throws(StorageError) -> DatabaseRewrite?
+    {
+        var changes: [String: StoredRow.Change] = [:]
+        for make in makers { changes.merge(try make(database)) { $1 } }
+        return changes.isEmpty ? nil : try DatabaseRewrite(of: database, changes: changes, isShrinkable: isShrinkable)
+    }
+
+    /// Copies a backup to `path`, durably, and leaves the original as it is. Blocks.
+    /// - Parameter schema: with it, the copy has packed rows if the store had them.
+    static func copy(
+        _ file: String, to path: String, schema: StateSchema?, disk: any Disk, progress: (_ percent: Int) -> Void
+    ) throws(StorageError) {
+        let byteCount = try StateFiles.byteCount(of: file, disk)
+        var reported: UInt64 = 0
+        func report(_ done: UInt64) {
+            guard done >= reported + (256 << 20) else { return }
+            reported = done
+            progress(Int(done * 100 / max(1, byteCount)))
+        }
+        if let schema, var rewrite = try packing(of: file, shownAt: path, schema, disk) {
+            try rewrite.write(to: path, disk: disk, progress: report)
+            return try rewrite.refuseUnusedPages()
+        }
+        let copy = try IncomingFile(path, disk: disk)
+        defer { copy.close() }
+        for offset in stride(from: 0, to: byteCount, by: Int(StatePages.pieceByteCount)) {
+            try copy.append(
+                try StateFiles.readPiece(file, at: offset, byteCountMax: Int(StatePages.pieceByteCount), disk: disk))
+            report(copy.byteCount)
+        }
+        try copy.finish()
+    }
+
+    /// Returns nil unless the file is a backup that was unpacked. `read` says what is wrong with other files.
+    private static func packing(of file: String, shownAt path: String, _ schema: StateSchema, _ disk: any Disk)
+        throws(StorageError) -> DatabaseRewrite?
+    {
+        // Under another name, SQLite finds no journal that may lie beside the file.
+        let overlay = OverlayDisk(disk)
+        try onDisk { () throws(DiskError) in try overlay.rename(file, to: path) }
+        let database = try StateDatabase(path, disk: overlay, cacheByteCount: cacheByteCount, journal: .none)
+        guard try database.hasTable("backup"), try database.number("SELECT format FROM backup") <= format,
+            try database.number("PRAGMA user_version") <= schema.version, try database.number("PRAGMA auto_vacuum") == 0
+        else { return nil }
+        return try rewrite(database, with: schema.tables.map { $0.packing }, isShrinkable: true)
     }
 
     /// Makes the file of a state store out of a backup that `read` has checked, and moves it to `directory`, durably. It
@@ -112,49 +168,5 @@ public enum BackupFile {
         guard try check.step(), check.text(0) == "ok" else {
             throw .damaged(file: database.path, offset: 0, reason: check.text(0))
         }
-    }
-}
-
-/// Writes a file under a temporary name, piece by piece, and gives it its own name once it is whole and durable.
-public final class IncomingFile {
-    private let path: String
-    let temporaryPath: String
-    private let disk: any Disk
-    private let file: any DiskFile
-    public private(set) var byteCount: UInt64 = 0
-    public private(set) var checksum: UInt32 = 0
-
-    public static let temporarySuffix = ".part"
-
-    public init(_ path: String, disk: any Disk) throws(StorageError) {
-        self.path = path
-        self.disk = disk
-        temporaryPath = path + Self.temporarySuffix
-        file = try onDisk { [temporaryPath] () throws(DiskError) in
-            do throws(DiskError) { try disk.remove(temporaryPath) } catch { if error.kind != .notFound { throw error } }
-            return try disk.open(temporaryPath, .createNew)
-        }
-    }
-
-    public func append(_ piece: [UInt8]) throws(StorageError) {
-        try onDisk { () throws(DiskError) in try file.write(piece, at: byteCount) }
-        byteCount += UInt64(piece.count)
-        checksum = StateFiles.checksumOf(piece, continuing: checksum)
-    }
-
-    public func finish() throws(StorageError) {
-        try onDisk { () throws(DiskError) in
-            try file.synchronizeData()
-            file.close()
-            try disk.rename(temporaryPath, to: path)
-            try disk.synchronizeDirectory(parentDirectory(of: path))
-        }
-    }
-
-    func close() { file.close() }
-
-    public func abandon() {
-        file.close()
-        try? disk.remove(temporaryPath)
     }
 }

@@ -1,7 +1,7 @@
 import RaftoralBase
 
-/// The file of a state store while no checkpoint changes it. It serves as an image on a disk that has no space for a copy.
-package struct FrozenStore: Sendable {
+/// The file of a state store while no checkpoint changes it. It serves as an image on a disk that has no space for a `PinnedStore`.
+package struct FrozenStore: ImageSource {
     /// Has the image. What is written to it stays in memory.
     package let disk: any Disk
     /// Set by the reader when it has finished, or by the store when its journal cannot wait. Bytes that are read later are invalid.
@@ -10,22 +10,23 @@ package struct FrozenStore: Sendable {
 
     init(_ path: String, on disk: any Disk) { (storePath, self.disk) = (path, OverlayDisk(disk)) }
 
-    /// Checks every page, and shows the file at `path` of `disk`, without its journal. Blocks.
+    package var isOutdated: Bool { thaw.isSet }
+
     package func show(at path: String, group: GroupID, schema: StateSchema) throws(StorageError) -> StateHead {
-        try StatePages.check(storePath, disk)
         try onDisk { () throws(DiskError) in try disk.rename(storePath, to: path) }
-        let database = try StateDatabase(path, disk: disk, cacheByteCount: 1 << 20)
-        defer { database.close() }
-        guard let stored = try StateRows(database: database, schema: schema).load(group: group) else {
-            throw .damaged(file: path, offset: 0, reason: "it holds no state")
-        }
-        return stored.head
+        return try readHead(at: path, group: group, schema: schema)
     }
 
-    /// Why the image is invalid; nil while the file is frozen.
-    package var failure: StorageError? {
-        guard thaw.isSet else { return nil }
+    package func confirm() throws(StorageError) {
+        guard isOutdated else { return }
         let reason = "the disk has no space for a copy, and too much was written while the store itself was read"
-        return .noSpace(DiskError(kind: .noSpace, operation: "copy", path: storePath, reason: reason))
+        throw .noSpace(DiskError(kind: .noSpace, operation: "copy", path: storePath, reason: reason))
     }
+
+    package func cause(of error: StorageError) -> StorageError {
+        guard case .damaged(_, let offset, let reason) = error else { return error }
+        return .damaged(file: storePath, offset: offset, reason: reason)
+    }
+
+    package func end() { thaw.set() }
 }

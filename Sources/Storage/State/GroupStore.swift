@@ -226,11 +226,9 @@ package final class GroupStore {
         state == .adopting ? nil : try store.inspect(query)
     }
 
-    /// As `StateStore.advance`.
-    package func advance(
-        _ image: StateImage, byteCount: Int, completion: @escaping (Result<StateHead?, StorageError>) -> Void
-    ) {
-        store.advance(image, byteCount: byteCount, completion: completion)
+    /// As `StateStore.pin`.
+    package func pin(at path: String, completion: @escaping (Result<PinnedStore, StorageError>) -> Void) {
+        store.pin(at: path, completion: completion)
     }
 
     package func close(completion: @escaping () -> Void) {

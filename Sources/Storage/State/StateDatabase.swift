@@ -10,7 +10,7 @@ package final class StateDatabase {
     private let journal: Journal
     /// Pages in the log beside the database up to the end of the last transaction of this connection; nil before it.
     private var loggedPageCount: Int?
-    fileprivate var connection: OpaquePointer?
+    private var connection: OpaquePointer?
     private var statements: [String: StateStatement] = [:]
 
     static let writeAheadSuffix = "-wal"
@@ -301,7 +301,7 @@ package final class StateDatabase {
         throw refused(result)
     }
 
-    fileprivate func refused(_ result: Int32) -> StorageError {
+    private func refused(_ result: Int32) -> StorageError {
         if let failure = vfs.takeFailure() { return failure }
         let reason = connection.map { String(cString: sqlite3_errmsg($0)) } ?? "error \(result)"
         switch result & 0xFF {
@@ -312,47 +312,23 @@ package final class StateDatabase {
         default: return .disk(DiskError(kind: .io, operation: "use", path: path, reason: reason))
         }
     }
-}
 
-/// A copy of a database while it is made, a bounded number of pages at a time. What the source's connection commits in
-/// between goes into the pages that are there already: the copy is the source as it is when the last page is there.
-final class DatabaseCopy {
-    private let source: StateDatabase
-    private let destination: StateDatabase
-    private var backup: OpaquePointer?
-
-    private static let cacheByteCount = 1 << 20
-
-    /// Nothing is at `path` yet.
-    init(of source: StateDatabase, to path: String, disk: any Disk) throws(StorageError) {
-        self.source = source
-        destination = try StateDatabase(path, disk: disk, cacheByteCount: Self.cacheByteCount, journal: .none)
-        backup = sqlite3_backup_init(destination.connection, "main", source.connection, "main")
-        guard backup != nil else { throw destination.refused(SQLITE_ERROR) }
-    }
-
-    /// True once it is whole, and nothing of it is open any more. Not to be called after that, nor after a throw.
-    func step(pageCount: Int32) throws(StorageError) -> Bool {
-        switch sqlite3_backup_step(backup, pageCount) {
-        case SQLITE_OK: return false
-        case SQLITE_DONE:
-            let result = sqlite3_backup_finish(backup)
-            backup = nil
-            guard result == SQLITE_OK else { throw destination.refused(result) }
-            destination.close()
-            return true
-        case let result:
-            throw source.vfs.takeFailure() ?? destination.refused(result)
+    /// Replaces the file at `path` with a durable copy of the database.
+    func copy(to path: String) throws(StorageError) {
+        try StateFiles.remove(path, disk)
+        try StateFiles.requireSpace(for: try byteCount, at: path, disk)
+        let copy = try StateDatabase(path, disk: disk, cacheByteCount: 1 << 20, journal: .none)
+        defer { copy.close() }
+        guard let backup = sqlite3_backup_init(copy.connection, "main", connection, "main") else {
+            throw copy.refused(SQLITE_ERROR)
+        }
+        let (step, end) = (sqlite3_backup_step(backup, -1), sqlite3_backup_finish(backup))
+        guard step == SQLITE_DONE else { throw vfs.takeFailure() ?? copy.refused(step) }
+        try copy.check(end)
+        try onDisk { () throws(DiskError) in
+            let file = try disk.open(path, .readWrite)
+            defer { file.close() }
+            try file.synchronizeData()
         }
     }
-
-    var leftByteCount: UInt64 { UInt64(max(0, sqlite3_backup_remaining(backup))) * UInt64(StateVFS.pageByteCount) }
-
-    func end() {
-        sqlite3_backup_finish(backup)
-        backup = nil
-        destination.close()
-    }
-
-    deinit { end() }
 }

@@ -1,139 +1,122 @@
 import RaftoralBase
-import RaftoralRaft
 
-/// A copy of a state store in a file of its own, made piece by piece by `StateStore.advance`.
-public final class StateImage: @unchecked Sendable {
-    // Sendable: apart from `path`, only the store's work, one piece at a time, touches it.
-    public let path: String
-    private let disk: any Disk
-    private var copy: DatabaseCopy?
-    /// Of the store, and of what is still to be copied. To be read between two pieces.
-    package private(set) var progress: (byteCount: UInt64, leftByteCount: UInt64) = (0, 0)
+/// A state store that does not change while it is read. All methods block.
+package protocol ImageSource: Sendable {
+    /// What is written to the image on this disk does not reach the store.
+    var disk: any Disk { get }
+    /// No further read can succeed.
+    var isOutdated: Bool { get }
+    /// Makes the store appear at `path` of `disk`, without a journal.
+    func show(at path: String, group: GroupID, schema: StateSchema) throws(StorageError) -> StateHead
+    /// Throws if the bytes that were read until now may be invalid.
+    func confirm() throws(StorageError)
+    /// Names the store in an error about the image, if the store is the cause.
+    func cause(of error: StorageError) -> StorageError
+    func end()
+}
 
-    public init(_ path: String, disk: any Disk) {
-        self.path = path
-        self.disk = disk
-    }
-
-    /// The state that the image holds; nil as long as it is not whole and durable. Blocks.
-    func advance(_ rows: StateRows, group: GroupID, pageCount: Int) throws(StorageError) -> StateHead? {
-        do throws(StorageError) {
-            guard try copy(rows, pageCount: pageCount) else { return nil }
-            guard let head = try rows.load(group: group)?.head else {
-                throw .damaged(file: rows.database.path, offset: 0, reason: "it holds no state")
-            }
-            return head
-        } catch {
-            end()
-            throw error
+extension ImageSource {
+    /// Also moves a journal into the file.
+    func readHead(at path: String, group: GroupID, schema: StateSchema) throws(StorageError) -> StateHead {
+        let database = try StateDatabase(path, disk: disk, cacheByteCount: 1 << 20)
+        defer { database.close() }
+        try database.checkpoint()
+        try? disk.remove(path + CheckpointMark.suffix)
+        try database.refuseShortened(disk)
+        guard let stored = try StateRows(database: database, schema: schema).load(group: group) else {
+            throw .damaged(file: path, offset: 0, reason: "it holds no state")
         }
-    }
-
-    /// True once it is whole and durable. Blocks.
-    func copy(_ rows: StateRows, pageCount: Int) throws(StorageError) -> Bool {
-        if copy == nil { copy = try begin(rows) }
-        let isWhole = try copy?.step(pageCount: Int32(clamping: max(1, pageCount)))
-        // Piece by piece: all at once would hold up whoever else synchronizes something on this disk.
-        try synchronize()
-        if isWhole == true { copy = nil }
-        progress = (try rows.database.byteCount, copy?.leftByteCount ?? 0)
-        return isWhole == true
-    }
-
-    private func begin(_ rows: StateRows) throws(StorageError) -> DatabaseCopy {
-        try onDisk { () throws(DiskError) in try disk.createDirectory(parentDirectory(of: path)) }
-        try StateFiles.remove(path, disk)
-        try StateFiles.requireSpace(for: try rows.database.byteCount, at: path, disk)
-        return try DatabaseCopy(of: rows.database, to: path, disk: disk)
-    }
-
-    private func synchronize() throws(StorageError) {
-        try onDisk { () throws(DiskError) in
-            let file: any DiskFile
-            do throws(DiskError) {
-                file = try disk.open(path, .readWrite)
-            } catch {
-                // Nothing has been written to it yet.
-                if error.kind == .notFound { return }
-                throw error
-            }
-            defer { file.close() }
-            try file.synchronizeData()
-        }
-    }
-
-    /// What there is of it goes.
-    func end() {
-        copy = nil
-        try? StateFiles.remove(path, disk)
+        return stored.head
     }
 }
 
-/// The files of SQLite databases as files.
-public enum StateFiles {
-    /// Refuses at once what would fill the disk to the brim, which has others to serve.
-    static func requireSpace(
-        for byteCount: UInt64, at path: String, _ disk: any Disk, to purpose: String = "write"
-    ) throws(StorageError) {
-        let available = try onDisk { () throws(DiskError) in
-            try disk.availableByteCount(parentDirectory(of: path))
-        }
-        guard available > byteCount else {
-            throw .noSpace(
-                DiskError(
-                    kind: .noSpace, operation: purpose, path: path,
-                    reason: "this needs \(byteCount) bytes, and \(available) are free"))
-        }
+/// The file that another node, the archive or a backup gets of a state store. Every page is checked whenever it is read.
+/// All methods block. After an error, only `remove` may be called.
+package final class StateImage: @unchecked Sendable {
+    // Sendable: one piece of work uses it at a time, and the loop only in between.
+    package struct Piece: Sendable {
+        package var bytes: [UInt8]
+        package var isLast: Bool
+        /// In the last piece of an image that was not measured: the beginning of the file, for which the pieces had zeros.
+        package var head: [UInt8] = []
+        /// With `head`: of all pieces, followed by it.
+        package var totalChecksum: UInt32 = 0
     }
 
-    /// Removes the file and what SQLite keeps beside it. Harmless when there is none. Blocks.
-    public static func remove(_ path: String, _ disk: any Disk) throws(StorageError) {
-        for suffix in ["", StateDatabase.writeAheadSuffix, CheckpointMark.suffix, "-journal"] {
-            do throws(DiskError) { try disk.remove(path + suffix) } catch {
-                if error.kind != .notFound { throw StorageError(error) }
+    package let source: any ImageSource
+    private let path: String
+    private var rewritten: RewrittenFile?
+    private var measuredByteCount: UInt64 = 0
+    package private(set) var isMeasured = false
+    /// That of the store, until the image is measured.
+    package private(set) var byteCount: UInt64 = 0
+    /// CRC-32C of the file, once it is measured.
+    package private(set) var checksum: UInt32 = 0
+
+    package init(of source: any ImageSource, at path: String) { (self.source, self.path) = (source, path) }
+
+    /// Such an image may be read without being measured.
+    package var isRewritten: Bool { rewritten != nil }
+    /// How far `measure` has come, up to `byteCount`.
+    package var checkedByteCount: UInt64 { isMeasured ? byteCount : rewritten?.readByteCount ?? measuredByteCount }
+
+    /// - Parameter backup: makes the image a backup.
+    package func open(group: GroupID, schema: StateSchema, backup: BackupInfo?) throws(StorageError) -> StateHead {
+        try confirmed { () throws(StorageError) in
+            let head = try source.show(at: path, group: group, schema: schema)
+            if let backup {
+                rewritten = try BackupFile.describe(path, info: backup, schema: schema, disk: source.disk).map(
+                    RewrittenFile.init)
             }
+            byteCount = try StateFiles.byteCount(of: path, source.disk)
+            return head
         }
     }
 
-    /// Blocks.
-    package static func byteCount(of path: String, _ disk: any Disk) throws(StorageError) -> UInt64 {
-        try onDisk { () throws(DiskError) in
-            let file = try disk.open(path, .readOnly)
-            defer { file.close() }
-            return try file.byteCount
+    /// Reads the next piece for the size and the checksum of the file.
+    package func measure(byteCountMax: Int) throws(StorageError) {
+        guard let piece = try read(at: measuredByteCount, byteCountMax: byteCountMax) else { return }
+        (measuredByteCount, isMeasured) = (measuredByteCount + UInt64(piece.bytes.count), piece.isLast)
+        if !isRewritten { checksum = StateFiles.checksumOf(piece.bytes, continuing: checksum) }
+        if isMeasured, let end = rewritten?.end { (byteCount, checksum) = (end.byteCount, end.checksum) }
+    }
+
+    /// The piece is shorter only at the end of the file. Nil: this has come nearer to `offset`, and has to be called again.
+    package func read(at offset: UInt64, byteCountMax: Int) throws(StorageError) -> Piece? {
+        try confirmed { () throws(StorageError) in
+            if isRewritten { return try readRewritten(at: offset, byteCountMax) }
+            guard offset < byteCount else { return Piece(bytes: [], isLast: false) }
+            let end = min(byteCount, offset + UInt64(byteCountMax))
+            return Piece(bytes: try StatePages.read(offset..<end, of: path, source.disk), isLast: end == byteCount)
         }
     }
 
-    /// How many bytes it has, and their checksum. Blocks.
-    public static func measure(_ path: String, disk: any Disk) throws(StorageError) -> (UInt64, checksum: UInt32) {
-        var checksum: UInt32 = 0
-        var offset: UInt64 = 0
-        while true {
-            let piece = try readPiece(path, at: offset, byteCountMax: 1 << 20, disk: disk)
-            if piece.isEmpty { return (offset, checksum) }
-            checksum = checksumOf(piece, continuing: checksum)
-            offset += UInt64(piece.count)
+    private func readRewritten(at offset: UInt64, _ byteCountMax: Int) throws(StorageError) -> Piece? {
+        guard let bytes = try rewritten?.read(at: offset, byteCountMax: byteCountMax) else { return nil }
+        guard let end = rewritten?.end, !bytes.isEmpty else { return Piece(bytes: bytes, isLast: false) }
+        var piece = Piece(bytes: bytes, isLast: offset + UInt64(bytes.count) == end.byteCount)
+        if isMeasured, offset < end.head.count {
+            let part = end.head[Int(offset)...].prefix(bytes.count)
+            piece.bytes.replaceSubrange(0..<part.count, with: part)
+        } else if !isMeasured, piece.isLast {
+            (piece.head, piece.totalChecksum) = (
+                end.head, StateFiles.checksumOf(end.head, continuing: end.checksumWithoutHead)
+            )
         }
+        return piece
     }
 
-    /// Fewer bytes at the end of the file only. Blocks.
-    public static func readPiece(
-        _ path: String, at offset: UInt64, byteCountMax: Int, disk: any Disk
-    ) throws(StorageError) -> [UInt8] {
-        try onDisk { () throws(DiskError) in
-            let file = try disk.open(path, .readOnly)
-            defer { file.close() }
-            let byteCount = try file.byteCount
-            guard offset < byteCount else { return [] }
-            let count = Int(min(UInt64(byteCountMax), byteCount - offset))
-            // `readAll` sets every byte, or throws.
-            var piece = [UInt8](unsafeUninitializedCapacity: count) { $1 = count }
-            try file.readAll(into: &piece, at: offset, path: path)
-            return piece
-        }
+    private func confirmed<Value>(_ body: () throws(StorageError) -> Value) throws(StorageError) -> Value {
+        let result = Result(catching: body)
+        // A file that has changed meanwhile only looks damaged.
+        try source.confirm()
+        return try result.mapError(source.cause).get()
     }
 
-    public static func checksumOf(_ bytes: [UInt8], continuing checksum: UInt32 = 0) -> UInt32 {
-        bytes.withUnsafeBytes { crc32c($0, continuing: checksum) }
+    /// The next start deletes the files that this cannot.
+    package func remove() {
+        rewritten = nil
+        source.end()
+        try? StateFiles.remove(path, source.disk)
     }
 }

@@ -4,8 +4,6 @@ import RaftoralBase
 package enum StatePages {
     /// The pages are read in pieces of this size.
     package static let pieceByteCount: UInt64 = 1 << 20
-    /// SQLite never writes the page at this offset ("Database File Format", the lock-byte page).
-    private static let lockPageOffset: UInt64 = 1 << 30
 
     /// Checks the store of `group`, if there is one. No checkpoint may be incomplete. Blocks.
     package static func check(_ group: GroupID, in directory: String, disk: any Disk) throws(StorageError) {
@@ -22,14 +20,25 @@ package enum StatePages {
     static func check(piece: UInt64, of path: String, _ disk: any Disk) throws(StorageError) -> UInt64 {
         let count = max(1, (try StateFiles.byteCount(of: path, disk) + pieceByteCount - 1) / pieceByteCount)
         let start = piece % count * pieceByteCount
-        let bytes = try StateFiles.readPiece(path, at: start, byteCountMax: Int(pieceByteCount), disk: disk)
+        _ = try read(start..<start + pieceByteCount, of: path, disk)
+        return (piece % count + 1) % count
+    }
+
+    /// Checks every page that the range touches. Returns fewer bytes only at the end of the file.
+    static func read(_ range: Range<UInt64>, of path: String, _ disk: any Disk) throws(StorageError) -> [UInt8] {
+        let size = UInt64(StateVFS.pageByteCount)
+        let (start, end) = (range.lowerBound / size * size, (range.upperBound + size - 1) / size * size)
+        let bytes = try StateFiles.readPiece(path, at: start, byteCountMax: Int(end - start), disk: disk)
         for place in stride(from: 0, to: bytes.count, by: StateVFS.pageByteCount) {
             let offset = start + UInt64(place)
             let page = bytes[place...].prefix(StateVFS.pageByteCount)
-            guard offset == lockPageOffset || page.withUnsafeBytes({ StateVFSFile.isIntact($0, at: offset) }) else {
+            guard
+                offset == PageFormat.offset(of: PageFormat.lockPage)
+                    || page.withUnsafeBytes({ StateVFSFile.isIntact($0, at: offset) })
+            else {
                 throw .damaged(file: path, offset: offset, reason: StateVFSFile.mismatch)
             }
         }
-        return (piece % count + 1) % count
+        return range == start..<end ? bytes : Array(bytes.dropFirst(Int(range.lowerBound - start)).prefix(range.count))
     }
 }

@@ -3,12 +3,18 @@ import RaftoralRaft
 
 /// Tables of a state store that belong to one feature. docs/internals/disk-format.md has the columns.
 package struct Tables: Sendable {
+    package typealias RowChanges = @Sendable (StateDatabase) throws(StorageError) -> [String: StoredRow.Change]
+
     /// `CREATE … IF NOT EXISTS` statements. Older files get the tables when they are opened.
     let creation: String
     /// Deletes the rows that a machine has in memory. Rows that only the store has stay.
     let removal: String
     /// Adds tables and views for people to a backup.
     package var describeInBackup: @Sendable (StateDatabase) throws(StorageError) -> Void = { _ in }
+    /// The changes that make the rows of a store plain for a backup, by table. None if the store cannot have packed rows.
+    package var unpacking: RowChanges = { _ in [:] }
+    /// The reverse, for a restore.
+    package var packing: RowChanges = { _ in [:] }
     /// Drops what `describeInBackup` adds.
     package var descriptionRemoval = ""
     /// Copies what can still be read of the rows that only the store has, from a damaged store into an empty one.

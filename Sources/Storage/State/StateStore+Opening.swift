@@ -28,9 +28,8 @@ extension StateStore {
         let path = path(of: group, in: next)
         var damage: StorageError?
         do throws(StorageError) {
-            let copy = StateImage(path, disk: disk)
-            do throws(StorageError) { while let source, try !copy.copy(source, pageCount: .max) {} } catch {
-                copy.end()
+            do throws(StorageError) { try source?.database.copy(to: path) } catch {
+                try? StateFiles.remove(path, disk)
                 guard case .damaged = error else { throw error }
                 damage = error
             }

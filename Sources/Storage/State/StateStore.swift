@@ -55,8 +55,6 @@ package final class StateStore {
         let group: GroupID
         let path: String
         let disk: any Disk
-        /// Under way: they end before the database does.
-        var images: [StateImage] = []
         /// A checkpoint has failed, so the file may have pages that are written in part.
         var isTorn = false
         /// Set once the file has its `DamageNote`. It is replaced only while nothing reads.
@@ -89,8 +87,7 @@ package final class StateStore {
         }
 
         func close() {
-            for image in images { image.end() }
-            images = []
+            rows.database.vfs.endPins()
             rows.database.close()
         }
 
@@ -186,8 +183,7 @@ package final class StateStore {
         adoptionCount += 1
         for cancellation in cancellations { cancellation.set() }
         write(needsFileAlone: true) { file throws(StorageError) in
-            for image in file.images { image.end() }
-            file.images = []
+            file.rows.database.vfs.endPins()
             // The checkpoint of a damaged file may fail, and its note keeps a start from using it.
             if file.noted.isSet { file.rows.database.close() }
             try Self.replace(file.rows.database, file.path, by: path, file.disk)
@@ -200,20 +196,15 @@ package final class StateStore {
         }
     }
 
-    /// Copies up to `byteCount` more bytes into `image`, which becomes the store as it is when the last one is there:
-    /// batches that are written in between are taken over. The state that it holds, once it is whole and durable but for
-    /// its name; nil before. After a failure nothing of the image is left. `completion` as that of `apply`.
-    package func advance(
-        _ image: StateImage, byteCount: Int, completion: @escaping (Result<StateHead?, StorageError>) -> Void
-    ) {
+    /// Keeps the store readable as it is after the batches that were begun, until the result ends. Its files are at `path`, and
+    /// none are left after a failure. `completion` as that of `apply`.
+    package func pin(at path: String, completion: @escaping (Result<PinnedStore, StorageError>) -> Void) {
         write { file throws(StorageError) in
-            if !file.images.contains(where: { $0 === image }) { file.images.append(image) }
-            var isOver = true
-            defer { if isOver { file.images.removeAll { $0 === image } } }
-            let head = try image.advance(
-                file.rows, group: file.group, pageCount: byteCount / StateVFS.pageByteCount)
-            isOver = head != nil
-            return head
+            guard !file.isTorn, file.rows.database.isOpen else {
+                throw .noSpace(
+                    DiskError(kind: .noSpace, operation: "copy", path: file.path, reason: "it waits for disk space"))
+            }
+            return try PinnedStore(file.rows, group: file.group, at: path) { file.recordDamage($0) }
         } completion: {
             completion($0)
         }

@@ -17,6 +17,8 @@ final class StateVFS {
     let journalIndex: JournalIndex?
     /// Of the journal from the end of its header, as long as it has been written in order. Saves `CheckpointMark` reading it.
     fileprivate(set) var journalSum: (end: UInt64, checksum: UInt32)?
+    /// The views that need the old content of each page that this connection changes.
+    var pins: [PinnedFile] = []
     /// What the disk, or a checksum, refused first since the last `takeFailure`: SQLite's codes do not tell enough.
     private var failure: StorageError?
     private let table: UnsafeMutablePointer<sqlite3_vfs>
@@ -90,6 +92,8 @@ final class StateVFS {
     func fail(_ error: StorageError) { if failure == nil { failure = error } }
 
     func fail(_ error: DiskError) { fail(StorageError(error)) }
+
+    func endPins() { for pin in exchange(&pins, with: []) { pin.end() } }
 
     // MARK: What SQLite calls
 
@@ -216,7 +220,8 @@ final class StateVFSFile {
             return StateVFSFile.of(file)?.write(bytes, at: offset) ?? SQLITE_IOERR
         }
         methods.xTruncate = { file, byteCount in
-            StateVFSFile.of(file)?.attempt(6) { file throws(DiskError) in
+            StateVFSFile.of(file)?.willChange(UInt64(max(0, byteCount))..<UInt64.max)
+            return StateVFSFile.of(file)?.attempt(6) { file throws(DiskError) in
                 try file.truncate(to: UInt64(max(0, byteCount)))
             } ?? SQLITE_IOERR
         }
@@ -328,9 +333,20 @@ final class StateVFSFile {
         return stored == UInt64(checksum(page, at: offset))
     }
 
+    static func seal(_ page: UnsafeMutableRawBufferPointer, at offset: UInt64) {
+        let sum = UInt64(checksum(UnsafeRawBufferPointer(page), at: offset)).littleEndian
+        page.storeBytes(of: sum, toByteOffset: StateVFS.checksumOffset, as: UInt64.self)
+    }
+
     /// Bound to its place, so that a page in the place of another one is found, too.
     private static func checksum(_ page: UnsafeRawBufferPointer, at offset: UInt64) -> UInt32 {
         crc32c(UnsafeRawBufferPointer(rebasing: page[..<StateVFS.checksumOffset]), continuing: crc32c(of: offset))
+    }
+
+    private func willChange(_ range: Range<UInt64>) {
+        guard isDatabase, !vfs.pins.isEmpty else { return }
+        for pin in vfs.pins { pin.preserve(range) }
+        vfs.pins.removeAll { $0.ended.isSet }
     }
 
     private func write(_ bytes: UnsafeRawBufferPointer, at offset: Int64) -> Int32 {
@@ -349,10 +365,10 @@ final class StateVFSFile {
             vfs.fail(.damaged(file: path, offset: offset, reason: "its pages are not those of a state store"))
             return SQLITE_IOERR
         }
+        willChange(offset..<offset + UInt64(bytes.count))
         return page.withUnsafeMutableBytes { page in
             page.copyMemory(from: bytes)
-            let sum = UInt64(Self.checksum(UnsafeRawBufferPointer(page), at: offset)).littleEndian
-            page.storeBytes(of: sum, toByteOffset: StateVFS.checksumOffset, as: UInt64.self)
+            Self.seal(page, at: offset)
             return attempt(3) { file throws(DiskError) in try file.write(UnsafeRawBufferPointer(page), at: offset) }
         }
     }

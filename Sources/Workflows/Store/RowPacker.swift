@@ -19,12 +19,12 @@ struct RowPacker {
     /// The events in one row of the state store, unless a single one is larger. A reader of one event reads its whole row.
     private static let eventRowByteCountMax = 32 << 10
     /// A smaller state of a run is not compressed: that would save less than 100 bytes.
-    private static let packedStateByteCountMin = 256
+    static let packedStateByteCountMin = 256
     /// The rest of a longer history is not compressed. So a small, forged backup cannot make a node unpack more for one run.
     static let packedHistoryByteCountMax = 256 << 20
 
     private let database: StateDatabase
-    private var version: Int64?
+    private var packs: Bool?
 
     init(_ database: StateDatabase) { self.database = database }
 
@@ -63,8 +63,12 @@ struct RowPacker {
     }
 
     /// Release 0.3.0 may still have to read a store of the version before.
+    static func canPack(_ database: StateDatabase) throws(StorageError) -> Bool {
+        try database.number("PRAGMA user_version") > EngineTables.schemaVersionOfLevel7
+    }
+
     private mutating func canPack() throws(StorageError) -> Bool {
-        if version == nil { version = try database.number("PRAGMA user_version") }
-        return version ?? 0 > EngineTables.schemaVersionOfLevel7
+        if packs == nil { packs = try Self.canPack(database) }
+        return packs == true
     }
 }

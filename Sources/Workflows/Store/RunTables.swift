@@ -53,6 +53,7 @@ package enum RunTables {
         tables.reconcile = { target throws(StorageError) in try RunSalvage(target: target, indexes: indexes).reconcile()
         }
         tables.describeInBackup = { database throws(StorageError) in try database.run(views) }
+        (tables.unpacking, tables.packing) = (BackupRows.unpacking, BackupRows.packing)
         tables.descriptionRemoval = "DROP VIEW IF EXISTS executions; DROP VIEW IF EXISTS execution_events;"
         return tables
     }

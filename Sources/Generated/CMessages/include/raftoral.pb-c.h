@@ -2528,10 +2528,14 @@ struct  Raftoral__TransferLeaderResponse
 struct  Raftoral__BeginBackupRequest
 {
   ProtobufCMessage base;
+  /*
+   * the caller can write the beginning of the file last, which saves the node a pass over its store
+   */
+  protobuf_c_boolean accepts_head_last;
 };
 #define RAFTORAL__BEGIN_BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__begin_backup_request__descriptor) \
-     }
+    , 0 }
 
 
 /*
@@ -2557,10 +2561,18 @@ struct  Raftoral__BeginBackupResponse
    * who made it
    */
   uint64_t node_id;
+  /*
+   * the last piece has `head`; byte_count is that of the state store, and checksum is 0
+   */
+  protobuf_c_boolean sends_head_last;
+  /*
+   * calls of ReadBackup that may be open at once; 0 means 1
+   */
+  uint32_t read_count_max;
 };
 #define RAFTORAL__BEGIN_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__begin_backup_response__descriptor) \
-    , 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raftoral__GetBackupProgressRequest
@@ -2614,10 +2626,18 @@ struct  Raftoral__ReadBackupResponse
    * CRC-32C of data
    */
   uint32_t checksum;
+  /*
+   * in the last piece, with sends_head_last: replaces the zeros at the beginning of the file
+   */
+  ProtobufCBinaryData head;
+  /*
+   * with head: CRC-32C of the data of all pieces, followed by head
+   */
+  uint32_t total_checksum;
 };
 #define RAFTORAL__READ_BACKUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__read_backup_response__descriptor) \
-    , {0,NULL}, 0 }
+    , {0,NULL}, 0, {0,NULL}, 0 }
 
 
 /*

@@ -94,6 +94,15 @@ bench-soak: build ## MINUTES=30 of full load on one node: do rate, p99 and memor
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/soak.py --minutes $(or $(MINUTES),30) --scale $(or $(SCALE),1)
 
+.PHONY: bench-copies bench-large-calls
+bench-copies: build ## backup, restore and join with 5 GiB, idle and under load (4 minutes, 30 GiB of disk); SCALE=0.1, FORMER=PROGRAM
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/copies.py --scale $(or $(SCALE),1) $(if $(FORMER),--former $(FORMER))
+
+bench-large-calls: build ## 200 calls of 1 MB at once, and clients that read no answers (1 minute)
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/large_calls.py
+
 bench-tenants: build ## a quiet namespace beside a loud one, and a node under overload (4 minutes); ROWS="neighbour overload"
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/tenants.py $(ROWS)

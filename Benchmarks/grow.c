@@ -32,6 +32,7 @@
 //   -m SPAN   takes the N runs from among SPAN, in scattered order
 //   -i        fills payloads with random bytes, which cannot be compressed, instead of random letters
 //   -l        prints "started ID TIME" and "ended ID TIME" for each start and end that the server acknowledges
+//   -L        prints "sent ID TIME" for each start that it sends
 #define _GNU_SOURCE
 #include <ftw.h>
 #include <pthread.h>
@@ -48,7 +49,7 @@ static long total, span, first, activityCount = 3, payloadBytes = 1024, signalCo
 static long concurrency = 200, pollerCount = 32, queueCount = 1, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
 static int ownPID;
-static bool isIncompressible, rejectsDuplicates, showsTenths, logsAnswers, isOpenLoop, isSticky = true;
+static bool isIncompressible, rejectsDuplicates, showsTenths, logsAnswers, logsRequests, isOpenLoop, isSticky = true;
 
 // ---- Payloads
 
@@ -274,6 +275,7 @@ static void start(long run) {
   putText(&request, 10, "%08x-0000-4000-8000-%012lx", ownPID, run);
   if (rejectsDuplicates) putNumber(&request, 11, 3);
   putAttributes(&request, 15, run);
+  if (logsRequests) printf("sent " ID " %.6f\n", prefix, run, now());
   begin("StartWorkflowExecution", &request, didSend, run, NULL);
 }
 
@@ -707,7 +709,7 @@ static bool idle(void) {
 }
 
 int main(int count, char **arguments) {
-  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:m:o:p:q:s:w:x:D:N:P:R:S:W:ilrtuO")) != -1;) switch (option) {
+  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:m:o:p:q:s:w:x:D:N:P:R:S:W:ilrtuLO")) != -1;) switch (option) {
     case 'a': activityCount = atol(optarg); break;
     case 'b': payloadBytes = atol(optarg); break;
     case 'c': concurrency = atol(optarg); break;
@@ -728,6 +730,7 @@ int main(int count, char **arguments) {
     case 'W': width = atol(optarg); break;
     case 'O': isOpenLoop = true; break;
     case 'i': isIncompressible = true; break;
+    case 'L': logsRequests = true; break;
     case 'l': logsAnswers = true; break;
     case 'r': rejectsDuplicates = true; break;
     case 't': showsTenths = true; break;

@@ -78,17 +78,23 @@ enum StateFixture {
     /// Makes an image of the store at `path`; returns what it says that it holds.
     @discardableResult
     static func copy(
-        _ store: StateStore, to path: String, _ disk: any Disk, _ work: ManualWork, byteCount: Int = 64 << 10,
+        _ store: StateStore, to path: String, _ disk: FaultDisk, _ work: ManualWork, byteCount: Int = 64 << 10,
         between: () throws -> Void = {}
     ) throws -> StateHead {
-        let image = StateImage(path, disk: disk)
-        while true {
-            var result: Result<StateHead?, StorageError>?
-            store.advance(image, byteCount: byteCount) { result = $0 }
-            work.runUntilIdle()
-            if let head = try XCTUnwrap(result).get() { return head }
+        var result: Result<PinnedStore, StorageError>?
+        store.pin(at: path + ".view") { result = $0 }
+        work.runUntilIdle()
+        let image = StateImage(of: try XCTUnwrap(result).get(), at: path + ".view")
+        defer { image.remove() }
+        let head = try image.open(group: 1, schema: schema, backup: nil)
+        while !image.isMeasured {
+            try image.measure(byteCountMax: byteCount)
             try between()
         }
+        let bytes = try image.read(at: 0, byteCountMax: Int(image.byteCount))?.bytes ?? []
+        XCTAssertEqual(StateFiles.checksumOf(bytes), image.checksum)
+        disk.setContents(path, bytes)
+        return head
     }
 
     static func batch(_ index: UInt64) -> StateBatch {

@@ -17,13 +17,16 @@ final class StateImageTests: XCTestCase {
         return try StateRows(database: database, schema: StateFixture.schema).load(group: 1).map(StoreContents.init)
     }
 
-    func test_anImageIsTheStoreAsItIsWhenTheLastPageIsThere() throws {
+    func test_anImageIsTheStoreAsItWasWhenItWasPinned() throws {
         for pageCount in [1, 2, 3, 5, 1000] {
             let disk = FaultDisk()
             let work = ManualWork()
             let store = try StateFixture.open(disk, work)
             try StateFixture.write(StateFixture.batches[0], to: store, work)
-            var next = 1
+            // This batch is only in the journal.
+            try StateFixture.commit(StateFixture.batches[1], to: store, work)
+            let known = try store.contents()
+            var next = 2
             let head = try StateFixture.copy(store, to: path, disk, work, byteCount: pageCount << 12) {
                 // Also a batch that found no room at first, and one that is written while it is nearly whole.
                 guard next < StateFixture.batches.count else { return }
@@ -33,14 +36,10 @@ final class StateImageTests: XCTestCase {
                 try StateFixture.write(StateFixture.batches[next], to: store, work)
                 next += 1
             }
-            XCTAssertEqual(next, pageCount == 1000 ? 1 : StateFixture.batches.count)
-            XCTAssertEqual(head, StateFixture.batches[next - 1].head)
-            let known = try store.contents()
+            XCTAssertEqual(next, pageCount == 1000 ? 3 : StateFixture.batches.count)
+            XCTAssertEqual(head, StateFixture.batches[1].head)
             for batch in StateFixture.batches[next...] { try StateFixture.write(batch, to: store, work) }
             store.close()
-            // Durable, and nothing beside it is needed.
-            disk.removeFaults()
-            disk.crash()
             XCTAssertEqual(try load(disk, path), known, "\(pageCount) pages")
         }
     }
@@ -53,7 +52,7 @@ final class StateImageTests: XCTestCase {
             disk.inject(.at(disk.operationCount + operation, kind))
             let succeeded = (try? StateFixture.copy(store, to: path, disk, work, byteCount: 4 << 12)) != nil
             disk.removeFaults()
-            if !succeeded { XCTAssertFalse(disk.paths.contains(path)) }
+            if !succeeded { XCTAssertFalse(disk.paths.contains { $0.hasPrefix(path) }) }
             // It can be made again, and the store goes on.
             try StateFixture.write(StateFixture.batches[2], to: store, work)
             try StateFixture.copy(store, to: path, disk, work)
@@ -71,21 +70,35 @@ final class StateImageTests: XCTestCase {
     }
 
     func test_aStoreThatIsClosedEndsTheImage() throws {
-        let disk = FaultDisk()
-        let work = ManualWork()
+        let (disk, work) = (FaultDisk(), ManualWork())
         let store = try StateFixture.open(disk, work)
         try StateFixture.write(StateFixture.batches[0], to: store, work)
-        let image = StateImage(path, disk: disk)
-        store.advance(image, byteCount: 1 << 12) { _ in }
-        work.runUntilIdle()
-        XCTAssertTrue(disk.paths.contains(path))
-        var result: Result<StateHead?, StorageError>?
-        store.close()
-        XCTAssertFalse(disk.paths.contains(path))
-        store.advance(image, byteCount: 1 << 12) { result = $0 }
-        work.runUntilIdle()
-        XCTAssertThrowsError(try XCTUnwrap(result).get())
+        XCTAssertThrowsError(try StateFixture.copy(store, to: path, disk, work, byteCount: 1 << 12) { store.close() })
+        XCTAssertFalse(disk.paths.contains { $0.hasPrefix(path) })
         XCTAssertNotNil(try StateFixture.loaded(disk))
+    }
+
+    func test_aStoreThatShrinksLeavesItsImageRightOrEndsIt() throws {
+        var shrinking = StateFixture.batch(900)
+        shrinking.execute("DELETE FROM items")
+        shrinking.execute("PRAGMA incremental_vacuum")
+        var endedCount = 0
+        for operation in Array(1..<80) + [10_000] {
+            let (disk, work) = (FaultDisk(), ManualWork())
+            let store = try StateFixture.open(disk, work)
+            defer { store.close() }
+            try StateFixture.write(StateFixture.batches[0], to: store, work)
+            let known = try store.contents()
+            var isWritten = false
+            let head = try? StateFixture.copy(store, to: path, disk, work, byteCount: 1 << 20) {
+                disk.inject(.at(disk.operationCount + operation, .noSpace))
+                isWritten = (try? StateFixture.write(shrinking, to: store, work)) != nil
+                disk.removeFaults()
+            }
+            if head == nil { endedCount += 1 } else { XCTAssertEqual(try load(disk, path), known) }
+            XCTAssertTrue(isWritten || head != nil, "one fault affects either the image or the store")
+        }
+        XCTAssertTrue((1..<70).contains(endedCount))
     }
 
     // MARK: - On the other node
@@ -245,7 +258,7 @@ final class StateImageTests: XCTestCase {
             XCTAssertEqual(disk.paths.filter { $0.contains(".image") }, [])
         }
         expectNoSpace { _ = try receive(image.bytes, image.state.head.metadata, disk) }
-        expectNoSpace { try StateFixture.copy(store, to: path, disk, work) }
+        XCTAssertNoThrow(try StateFixture.copy(store, to: path, disk, work), "the sender makes no copy")
         store.close()
     }
 }

@@ -31,6 +31,8 @@ final class FileServer {
     private(set) var isMeasured = false
     var pieceByteCountMax: Int
     var bytesPerSecondMax: UInt64
+    /// Is asked before each piece. An error ends the image.
+    var obstacle: () -> StorageError? = { nil }
     private let image: StateImage
     private let environment: Environment
     private let pace: CopyPace
@@ -86,6 +88,7 @@ final class FileServer {
             completion(result)
         }
         let run = { [self] in
+            failure = failure ?? obstacle()
             if failure != nil || isCancelled() { return finish(.failure(failure ?? .closed)) }
             environment.work.perform { [image] in
                 Result { () throws(StorageError) in try body(image) }

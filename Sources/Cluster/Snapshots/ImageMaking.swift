@@ -73,6 +73,12 @@ struct ImageMaking {
         }
         progress(ImageProgress(index: index))
         let file = FileServer(image, pace: stores.copyPace, node: stores.node)
+        if group != .membership, image.source is PinnedStore {
+            // The old pages that the image keeps must not take the space that the node needs for deletions.
+            let full = DiskError(
+                kind: .noSpace, operation: "write", path: path, reason: "the disk has become almost full")
+            file.obstacle = { [reserve = stores.disk.reserve] in reserve.isReached ? .noSpace(full) : nil }
+        }
         let finish = { (result: Result<StateHead, StorageError>) in
             if case .failure = result { file.remove() }
             completion(result.map { MadeImage(head: $0, file: file) })

@@ -46,11 +46,18 @@ enum BackupRows {
         let states: StoredRow.Change = { row throws(StorageError) in
             if longRuns.contains(row.id) { return }
             let isRunning = row.integer(Column.status) == Int64(Temporal.WorkflowExecutionStatus.running.rawValue)
-            try row.changeBlob(Column.state) { plain in
+            try row.changeBlob(Column.state) { [run = row.id] plain throws(StorageError) in
                 guard plain.count >= RowPacker.packedStateByteCountMin, !plain.withUnsafeBytes(PackedRow.isPacked),
                     !isRunning || (try? ExecutionState(stored: plain))?.callbacks.isEmpty == true
                 else { return nil }
-                return PackedRow.pack(plain, as: .message)
+                // A state may repeat the input. The first row refers to no other, so this finds the same originals as its packing.
+                var own = RecentPayloads()
+                if !LargePayload.all(in: plain).isEmpty,
+                    let first = try database.storedEvents(of: LogIndex(UInt64(bitPattern: run)), row: 1)
+                {
+                    _ = own.repeats(in: first, run: run, row: 1)
+                }
+                return PackedRow.pack(plain, as: .message, repeats: own.repeats(in: plain, run: run, row: .max))
             }
         }
         return ["run_events": events, "run_states": states]

@@ -144,8 +144,8 @@ class Bench:
 
     def workflows(self) -> Iterator[Row]:
         with self.node() as node:
-            grown = Grown(build_grow(self.folder), node, "waiting", CALL_COUNT, "-c", CALL_COUNT, "-b", len(PAYLOAD), "-a", 1)
-            yield "workflows with an activity", grown.seconds, grown["retries"], grown.stall_milliseconds, node.peak_mebibytes, self.mebibytes
+            grown = Grown(build_grow(self.folder), node, "waiting", CALL_COUNT, "-c", CALL_COUNT, "-b", len(PAYLOAD), "-a", 3)
+            yield "workflows with 3 activities", grown.seconds, grown["retries"], grown.stall_milliseconds, node.peak_mebibytes, self.mebibytes
 
     def unread(self, seconds: float = 5) -> Iterator[Row]:
         with self.node() as node, contextlib.ExitStack() as stack:

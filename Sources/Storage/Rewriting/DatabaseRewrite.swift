@@ -121,7 +121,7 @@ struct DatabaseRewrite {
         let bytes = Array(try reader.page(number).assumingMemoryBound(to: UInt8.self))
         guard let page = TreePage(bytes, number: number), visits.count < Self.treeDepthMax,
             page.isTable || tree.change == nil
-        else { throw reader.damage(at: number, "the page does not belong to its table or index") }
+        else { throw reader.damage(at: number, "this page does not belong to its table or index") }
         visits.append(Visit(number: number, page: page))
     }
 

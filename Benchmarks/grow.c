@@ -30,6 +30,7 @@
 //   -u        uses no sticky queue: each task has the whole history
 //   -O        keeps to the rate -R however many runs are open, and drops a run whose start finds the server overloaded
 //   -m SPAN   takes the N runs from among SPAN, in scattered order
+//   -d        lets each activity return a new payload, instead of its input
 //   -i        fills payloads with random bytes, which cannot be compressed, instead of random letters
 //   -l        prints "started ID TIME" and "ended ID TIME" for each start and end that the server acknowledges
 //   -L        prints "sent ID TIME" for each start that it sends
@@ -49,7 +50,7 @@ static long total, span, first, activityCount = 3, payloadBytes = 1024, signalCo
 static long concurrency = 200, pollerCount = 32, queueCount = 1, leadSeconds = 30, patience = 30;
 static long serverPID, runsPerSecond;
 static int ownPID;
-static bool isIncompressible, rejectsDuplicates, showsTenths, logsAnswers, logsRequests, isOpenLoop, isSticky = true;
+static bool isIncompressible, hasDistinctResults, rejectsDuplicates, showsTenths, logsAnswers, logsRequests, isOpenLoop, isSticky = true;
 
 // ---- Payloads
 
@@ -513,7 +514,9 @@ static void didPollActivity(Call *call, Field answer) {
   pollTasks((long)call->context, true);
   if (call->status != OK || !token.count) return;
   putBytes(&request, 1, token.bytes, token.count);
-  putBytes(&request, 2, input.bytes, input.count);
+  long owner, step;
+  if (hasDistinctResults && sscanf(text(get(get(input, 1), 2)), "\"%ld %ld", &owner, &step) == 2) putPayloads(&request, 2, owner, step);
+  else putBytes(&request, 2, input.bytes, input.count);
   putText(&request, 3, "%s", identity);
   putText(&request, 4, "%s", namespace);
   // Only an activity without a workflow has a run id of its own.
@@ -709,7 +712,7 @@ static bool idle(void) {
 }
 
 int main(int count, char **arguments) {
-  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:m:o:p:q:s:w:x:D:N:P:R:S:W:ilrtuLO")) != -1;) switch (option) {
+  for (int option; (option = getopt(count, arguments, "a:b:c:e:k:m:o:p:q:s:w:x:D:N:P:R:S:W:dilrtuLO")) != -1;) switch (option) {
     case 'a': activityCount = atol(optarg); break;
     case 'b': payloadBytes = atol(optarg); break;
     case 'c': concurrency = atol(optarg); break;
@@ -729,6 +732,7 @@ int main(int count, char **arguments) {
     case 'S': patience = atol(optarg); break;
     case 'W': width = atol(optarg); break;
     case 'O': isOpenLoop = true; break;
+    case 'd': hasDistinctResults = true; break;
     case 'i': isIncompressible = true; break;
     case 'L': logsRequests = true; break;
     case 'l': logsAnswers = true; break;

@@ -47,7 +47,7 @@ def written(growth: Growth) -> None:
             Grown(growth.generator, node, "waiting", count, *options)
             return (written_byte_count(node) - before) / count
 
-    for payloads, options in {"random letters": [], "random bytes": ["-i"]}.items():
+    for payloads, options in {"random letters": [], "random bytes that never repeat": ["-i", "-d"]}.items():
         size = measure(growth.program, options)
         growth.report(f"bytes written for a waiting run with 3 activities of 1 KiB of {payloads}", size)
         if growth.former:

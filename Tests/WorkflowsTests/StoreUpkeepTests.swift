@@ -34,10 +34,10 @@ final class StoreUpkeepTests: XCTestCase {
         group.save()
         XCTAssertEqual(try group.number("SELECT count(*) FROM namespaces WHERE name = 'later'"), 1)
         XCTAssertEqual(try bytes(), before)
-        XCTAssertNil(frozen.failure)
+        XCTAssertNoThrow(try frozen.confirm())
         group.store.thaw(all: true)
         group.commit()
         XCTAssertNotEqual(try bytes(), before)
-        XCTAssertNotNil(frozen.failure)
+        XCTAssertThrowsError(try frozen.confirm())
     }
 }

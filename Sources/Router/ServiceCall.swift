@@ -37,6 +37,8 @@ package protocol ServiceCall: AnyObject {
     /// A read may ask this before it builds a large answer. If it returns true, the handler forgets the call, and gets it again when
     /// there is room.
     func postpones(answerByteCount: Int) -> Bool
+    /// From now on the call is never postponed, because its request could mean something else later.
+    func forbidRepetition()
     /// The call was postponed, and has already counted for its quota.
     var isRepeated: Bool { get }
     func respond(_ bytes: [UInt8])
@@ -58,6 +60,7 @@ extension ServiceCall {
     package var clientName: String { "" }
     package var isCongested: Bool { false }
     package var isRepeated: Bool { false }
+    package func forbidRepetition() {}
     package func postpones(answerByteCount: Int) -> Bool { false }
     package func isAllowedByToken(in namespace: String, _ access: AccessControl) -> Bool { false }
     package func supports(_ feature: Substring) -> Bool {

@@ -23,5 +23,6 @@ extension WrappingCall {
     package var principal: [UInt8] { wrapped.principal }
     package var obstacleToWaiting: GRPCStatus? { wrapped.obstacleToWaiting }
     package var isCongested: Bool { wrapped.isCongested }
+    package func forbidRepetition() { wrapped.forbidRepetition() }
     package func respond(_ bytes: [UInt8]) { wrapped.respond(bytes) }
 }

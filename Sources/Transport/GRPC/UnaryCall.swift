@@ -70,6 +70,8 @@ public final class UnaryCall: ServerCall {
         return true
     }
 
+    package func forbidRepetition() { repeatable = nil }
+
     // MARK: The request
 
     override func receive(_ chunk: UnsafeRawBufferPointer) {

@@ -218,14 +218,16 @@ package final class Runs {
     /// Calls `answer` whenever the run may have changed, until it returns true.
     /// - Parameter followsChanges: false when only the end of the run concerns the caller.
     /// - Parameter timeout: after how long `action` answers the call instead.
+    /// - Parameter namesRun: the request finds this run also after another one has taken its workflow id.
     package func wait(
-        for run: Execution, followsChanges: Bool, _ call: any ServiceCall,
+        for run: Execution, followsChanges: Bool, namesRun: Bool = false, _ call: any ServiceCall,
         timeout: (after: Nanoseconds, action: () -> Void)? = nil,
         answer: @escaping (Execution, RunWaiters.Rejection?) -> Bool
     ) {
         guard !call.isCancelled else { return }
         guard group.node.phase == .running else { return call.fail(CommandError.shuttingDown) }
         if let status = call.obstacle(toWaitingBeside: waiters.count, on: group.node) { return call.fail(status) }
+        if !namesRun { call.forbidRepetition() }
         let index = run.id.index
         let waiter = RunWaiters.Waiter(call, followsChanges: followsChanges) { [self] rejection in
             if let current = engine.cache[index], current.namespace?.isDeleted == false {

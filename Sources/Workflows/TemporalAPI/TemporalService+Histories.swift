@@ -113,7 +113,8 @@ extension TemporalService {
             call.respond(Temporal.GetWorkflowExecutionHistoryResponse(nextPageToken: token))
         }
         runs.wait(
-            for: run, followsChanges: request.historyEventFilterType != .closeEvent, call,
+            for: run, followsChanges: request.historyEventFilterType != .closeEvent,
+            namesRun: request.execution?.runID.isEmpty == false || !request.nextPageToken.isEmpty, call,
             timeout: (runs.longPoll(for: call), giveEmptyPage)
         ) { run, _ in answer(request, run, first, call) }
     }

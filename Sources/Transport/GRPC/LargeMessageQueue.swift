@@ -11,7 +11,7 @@ final class Reservation: TimerQueueMember {
         case ended
     }
 
-    let byteCount: Int
+    private(set) var byteCount: Int
     var timerIndex = -1
     var onEnd: (() -> Void)?
     fileprivate var state: State
@@ -26,6 +26,13 @@ final class Reservation: TimerQueueMember {
         if case .granted(let queue) = state { queue.release(self) }
         state = .ended
         onEnd.take()?()
+    }
+
+    /// Returns the room that a message does not need, once its size is known.
+    func shrink(to needed: Int) {
+        guard needed < byteCount else { return }
+        if case .granted(let queue) = state { queue.release(byteCount: byteCount - needed) }
+        byteCount = needed
     }
 
     func timerFired() { end() }
@@ -59,6 +66,9 @@ final class LargeMessageQueue {
     /// A large message counts against that room for at most this time, so that slow senders and long waits block no other calls.
     static let reservationMillisecondsMax: UInt64 = 1_000
 
+    /// Decoded JSON takes up to about so many times the memory of its text.
+    static let jsonExpansion = 4
+
     private unowned let context: HTTP2Context
     private let byteCountMax: Int
     private(set) var grantedByteCount = 0
@@ -91,10 +101,14 @@ final class LargeMessageQueue {
         proceed()
     }
 
-    /// The room returns at the end of the turn. So calls that are answered at once cannot make a turn long.
     fileprivate func release(_ reservation: Reservation) {
         context.timers.remove(reservation)
-        context.postpone { [self, byteCount = reservation.byteCount] in
+        release(byteCount: reservation.byteCount)
+    }
+
+    /// The room returns at the end of the turn. So calls that are answered at once cannot make a turn long.
+    fileprivate func release(byteCount: Int) {
+        context.postpone { [self] in
             grantedByteCount -= byteCount
             advance()
         }

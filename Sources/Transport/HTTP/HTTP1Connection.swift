@@ -120,6 +120,7 @@ final class HTTP1Connection: ConnectionHandler, HTTPCarrier, TimerQueueMember {
             case .end(let body):
                 try charge(max(chargedByteCount, body.count))
                 isRequestRead = true
+                reservation?.shrink(to: LargeMessageQueue.jsonExpansion * body.count)
                 deliver(body)
             }
         } catch {

@@ -49,6 +49,7 @@ final class HTTP2Exchange: HTTP2Stream, HTTPCarrier {
         guard isBodyWanted else { return }
         let whole = body
         stopBody()
+        reservation?.shrink(to: LargeMessageQueue.jsonExpansion * whole.count)
         exchange?.received(body: whole)
     }
 

@@ -8,6 +8,7 @@ final class LargeCallsTests: XCTestCase {
     private let large = [UInt8](repeating: 1, count: 250_000)
     private var open: [UnaryCall] = []
     private var turns: [UInt64] = []
+    private var forbidsRepetition = false
 
     /// It has room for four large messages each way.
     private func rig() throws -> Rig {
@@ -18,6 +19,7 @@ final class LargeCallsTests: XCTestCase {
         rig.echo()
         for path in ["/s/Start", "/s/Report"] { rig.server.unary(path) { [self] call, _ in open.append(call) } }
         rig.server.unary("/s/Read") { [self] call, _ in
+            if forbidsRepetition { call.forbidRepetition() }
             if call.postpones(answerByteCount: large.count) { return }
             turns.append(call.context.turnNumber)
             call.respond(large)
@@ -82,6 +84,28 @@ final class LargeCallsTests: XCTestCase {
             XCTAssertEqual(exchanges.count, count)
             exchanges.last?.refuse(.noRoom)
         }
+    }
+
+    func test_aBodyOfHTTPKeepsOnlyTheRoomThatItNeeds() throws {
+        let rig = try rig()
+        var exchanges: [HTTPExchange] = []
+        rig.server.serveHTTP = { exchange in exchange.readBody { _ in exchanges.append(exchange) } }
+        for _ in 0..<3 {
+            let (client, accepted) = rig.world.pair(to: rig.address)
+            rig.server.accept(accepted)
+            client.write(Array("POST / HTTP/1.1\r\nhost: a\r\ncontent-length: 200000\r\n\r\n".utf8) + large[..<200_000])
+        }
+        rig.world.run()
+        XCTAssertEqual(exchanges.count, 2)
+    }
+
+    func test_aReadThatMustNotBeRepeatedRunsOnce() throws {
+        let rig = try rig()
+        forbidsRepetition = true
+        for _ in 0..<10 { rig.channel.unary("/s/Read", [], timeout: nil) { _ in } }
+        rig.world.run()
+        XCTAssertEqual(turns.count, 10)
+        XCTAssertEqual(rig.server.context.counters.postponedReadCount, 0)
     }
 
     func test_aSenderThatStopsDelaysAnotherConnectionOnlyOnce() throws {

@@ -74,9 +74,8 @@ struct RunSearch {
         // Checking an attribute takes another page of the store for each run.
         let unchecked: Condition = best.isExact && condition.terms.count == 1 ? .all([]) : condition
         var walk = try Walk(self, unchecked, columns: "\(SQL.runColumns), checkpoint_count", from: position)
-        func visit(_ row: StateStatement) -> Bool {
-            // One damaged run must not hide all others.
-            guard let run = try? reader.run(from: row) else { return true }
+        func visit(_ row: StateStatement) throws(StorageError) -> Bool {
+            guard let run = try reader.decodableRun(from: row) else { return true }
             return take(run, row.integer(4))
         }
         // Each round over a large source without order reads all of it. If many runs match, the page is full before that.
@@ -129,7 +128,8 @@ struct RunSearch {
 
         /// Reads candidates in rounds of growing size, until `visit` returns false or `budget` candidates have been checked.
         mutating func advance(
-            over source: RunSource, firstCount: Int64, budget: Int64 = .max, _ visit: (StateStatement) -> Bool
+            over source: RunSource, firstCount: Int64, budget: Int64 = .max,
+            _ visit: (StateStatement) throws(StorageError) -> Bool
         ) throws(StorageError) -> Outcome {
             defer { check.reset() }
             let largestCount = source.isOrdered ? search.probeCount : 50 * search.probeCount
@@ -139,7 +139,7 @@ struct RunSearch {
                 for candidate in keys where candidate < key {
                     key = candidate
                     try check.bind([.integer(key.run), .integer(firstPageIndex), .integer(open), .integer(key.end)])
-                    if try check.step(), !visit(check) { return .stopped }
+                    if try check.step(), try !visit(check) { return .stopped }
                 }
                 guard hasMore else { return .ended }
                 (count, budget) = (min(4 * count, largestCount), budget - count)

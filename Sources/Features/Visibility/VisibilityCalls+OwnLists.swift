@@ -116,7 +116,7 @@ extension RunSearch {
         while try runs.step() {
             if last != nil, page.isFull || visitedCount >= scanCount { return last }
             try check.bind([.integer(runs.integer(0))])
-            if try check.step(), let run = try? reader.run(from: check),
+            if try check.step(), let run = try reader.decodableRun(from: check),
                 !page.add(run, checkpointCount: check.integer(4))
             {
                 return last

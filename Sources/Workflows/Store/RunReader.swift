@@ -50,6 +50,11 @@ package struct RunReader {
         return Execution(of: state, id: id, eventCount: row.integer(1), historyByteCount: Int(row.integer(2)))
     }
 
+    /// Returns nil for a state that cannot be decoded, so that one such run does not hide all others from a list.
+    package func decodableRun(from row: StateStatement) throws(StorageError) -> Execution? {
+        do { return try run(from: row) } catch let error as StorageError { throw error } catch { return nil }
+    }
+
     /// Returns nil if the store lacks the run, and a failure if its state cannot be decoded.
     package func runWithoutEvents(_ index: LogIndex) throws(StorageError) -> Result<Execution, any Error>? {
         let sql = "SELECT \(Self.columns) FROM run_states WHERE run = ?"

@@ -65,8 +65,9 @@ final class BackupDownload {
                     status, at: [address], method: ClusterServicePath.readBackup,
                     isCleartext: !client.options.security.isTLS)
                 attempt += 1
-                // A token may have expired since an early request.
-                guard failure.mayPass && attempt < 10 || status.code == .unauthenticated && attempt == 1 else {
+                // A token may have expired since an early request, or the link has become too slow for so many of them.
+                let wasTooEarly = status.code == .unauthenticated || status.code == .deadlineExceeded
+                guard failure.mayPass && attempt < 10 || wasTooEarly && attempt == 1 else {
                     throw failure
                 }
                 connection.take()?.node.close()

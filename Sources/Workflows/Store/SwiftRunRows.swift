@@ -90,9 +90,12 @@ package enum SwiftRunRows {
             """)
         let reader = RunReader(database, group: .firstWorkflows)
         let isSwift = "queue = ? AND namespace NOT IN (SELECT number FROM namespaces WHERE record IS NULL)"
-        if database.isTrial {
-            let sql = "SELECT sum(history_bytes) FROM run_states WHERE \(isSwift)"
-            guard try database.number(sql, .text(Execution.functionQueue)) <= describedByteCountMax else { return }
+        let sql = "SELECT sum(history_bytes) FROM run_states WHERE \(isSwift)"
+        let plainByteCount = try database.number(sql, .text(Execution.functionQueue))
+        if plainByteCount > describedByteCountMax {
+            // These rows are not packed, so they can be much larger than the store.
+            let needed = UInt64(plainByteCount) + UInt64(plainByteCount) / 4 + SpaceReserve.scarceByteCount
+            guard !database.isTrial, (try? database.requireSpace(for: needed, to: "describe")) != nil else { return }
         }
         for index in try reader.indexes(where: isSwift, [.text(Execution.functionQueue)]) {
             let run: WorkflowRun?

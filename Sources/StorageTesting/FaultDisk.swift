@@ -19,6 +19,7 @@ public final class FaultDisk: Disk, @unchecked Sendable {
     var random: SeededRandom
     var operationCountValue = 0
     var faults: [Fault] = []
+    var failingReadOffset: UInt64?
     var capacity: UInt64?
     var isExhausted = false
 
@@ -43,6 +44,9 @@ public final class FaultDisk: Disk, @unchecked Sendable {
     public var operationCount: Int { mutex.withLock { operationCountValue } }
 
     public func inject(_ fault: Fault) { mutex.withLock { faults.append(fault) } }
+
+    /// The next read of any file that begins at `offset` fails.
+    public func failNextRead(at offset: UInt64) { mutex.withLock { failingReadOffset = offset } }
 
     public func removeFaults() { mutex.withLock { faults = [] } }
 

@@ -104,7 +104,11 @@ final class OpenFaultFile: DiskFile, @unchecked Sendable {
     }
 
     func read(into buffer: UnsafeMutableRawBufferPointer, at offset: UInt64) throws(DiskError) -> Int {
-        try operate("read") { () throws(DiskError) in file.current.read(into: buffer, at: offset) }
+        try operate("read") { () throws(DiskError) in
+            guard offset == disk.failingReadOffset else { return file.current.read(into: buffer, at: offset) }
+            disk.failingReadOffset = nil
+            throw disk.failure(.io, "read", path)
+        }
     }
 
     func write(_ bytes: UnsafeRawBufferPointer, at offset: UInt64) throws(DiskError) {

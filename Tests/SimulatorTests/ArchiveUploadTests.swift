@@ -15,11 +15,11 @@ final class ArchiveUploadTests: ArchivingCluster {
         ((try? leader().disk.list("/data/backup")) ?? []).map { "/data/backup/" + $0 }
     }
 
-    /// The leader's copy of the state changes once its first part is uploaded.
+    /// The leader cannot read the second part of each image.
     private func damageImages() {
         bucket.didCreate = { [unowned self] name, _ in
             guard name.hasSuffix("/0") else { return }
-            for path in localImages() { try? leader().disk.flip(path, at: 70_000, mask: 1) }
+            try? leader().disk.failNextRead(at: 64 << 10)
         }
     }
 

@@ -19,11 +19,22 @@ extension ClusterCommands {
             try await BackupWriter(client: client, out: backup, force: force).write()
             var left: UInt64?
             while left != 0 {
-                let answer = try await client.call(UpgradeRequest())
+                let answer = try await progress(client)
                 left = answer.left
                 if answer.left > 0 { Console.error("\(answer.left) workflows left") }
             }
             client.report(["left": UInt64(0)], "✓ all workflows are in the present format")
+        }
+
+        /// A node that has just been upgraded needs a moment to announce its version.
+        private func progress(_ client: ClusterClient) async throws(ClientFailure) -> UpgradeResponse {
+            for _ in 0..<20 {
+                do throws(ClientFailure) { return try await client.call(UpgradeRequest()) } catch {
+                    guard error.code == .failedPrecondition else { throw error }
+                }
+                await client.pause(.milliseconds(250))
+            }
+            return try await client.call(UpgradeRequest())
         }
     }
 }

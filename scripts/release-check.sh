@@ -105,13 +105,14 @@ benchmarks() {
     export RAFTORAL_BENCH_SECONDS=1 RAFTORAL_BENCH_ROUNDS=1 RAFTORAL_BENCH_FAILOVERS=1
     export RAFTORAL_BENCH_ENDED=10000 RAFTORAL_BENCH_RUNNING=100 RAFTORAL_BENCH_BEHIND_MIB=64
     make deps-bench && make bench-raft && make bench-wire && make bench-cluster && make bench-durability && make bench-workflows &&
-        make bench-peers && make bench-growth SCALE=0.01 && make bench-archive SCALE=0.01
+        make bench-peers && make bench-workers && make bench-growth SCALE=0.01 && make bench-archive SCALE=0.01
 }
+copies() { make bench-copies && make bench-large-calls; }
 tenants() { make bench-tenants; }
 exports() { make bench-import; }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples tutorials simulate models kills churn cold equal temporal moving everything promotion failover kubernetes ui seaweedfs jwt login cutover bounds address thread benchmarks tenants exports soak)
+all=(dist packages cluster versions migration examples tutorials simulate models kills churn cold equal temporal moving everything promotion failover kubernetes ui seaweedfs jwt login cutover bounds address thread benchmarks copies tenants exports soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -23,7 +23,7 @@ from tenants import Figure
 STORE_BYTES = 5 << 30
 PAYLOAD_BYTES = 200_000
 WORKFLOWS_PER_SECOND = 200
-QUIET_SECONDS = 10
+QUIET_SECONDS = 15
 # Release 0.3.0 needs several minutes for each copy of the whole store.
 FORMER_SHARE = 0.1
 
@@ -125,6 +125,8 @@ class Bench:
         count = int(WORKFLOWS_PER_SECOND * (3 * self.seconds + 60))
         os.sync()
         with started(log, self.grow, *SMALL, "-l", "-L", "-O", "-R", WORKFLOWS_PER_SECOND, "-x", "load", node.address, "ended", count):
+            # The earlier copies and their deletion still slow the first seconds.
+            self.watch(QUIET_SECONDS)
             quiet = self.watch(QUIET_SECONDS)
             with started(self.folder / "backup.log", node.program, "backup", "--address", node.address, "--out", self.backup) as command:
                 backup = self.watch(self.seconds / 2, lambda: command.poll() is not None)
@@ -138,7 +140,7 @@ class Bench:
             self.watch(1)
         for name, byte_count, (began, ended) in ("backup", written, backup), ("join", fetched, join):
             print(f"{name} under load: {byte_count / (ended - began) / 1e6:,.0f} MB/s for {ended - began:.1f} s")
-        base = p99(log, quiet[0] + 1, quiet[1])
+        base = p99(log, *quiet)
         return [
             Figure(f"p99 ms during a {name}, at most 2 times", base, p99(log, *span), highest_ratio=2)
             for name, span in (("backup", backup), ("join", join))

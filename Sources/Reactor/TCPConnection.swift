@@ -153,7 +153,7 @@ final class TCPConnection: Connection, LoopResource {
         return pacer
     }
 
-    /// Makes the system look at the socket again. Before Linux 4.18, a lower low-water mark alone does not report waiting bytes.
+    /// Registers the socket with epoll again, because kernels older than 4.18 send no event when `SO_RCVLOWAT` is lowered.
     private func restartReading() {
         guard isReading else { return }
         uv_read_stop(raftoral_uv_stream(tcp))

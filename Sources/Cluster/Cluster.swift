@@ -33,7 +33,7 @@ public final class Cluster {
     let readiness: Readiness
     let health: HealthService
     let conditions = ConditionWaiters()
-    private let localGroup: LocalGroup
+    let localGroup: LocalGroup
     private let gate: NodeStarter.Gate
     private let turns: NodeTurns
     let writes: WriteQueue

@@ -105,7 +105,9 @@ extension Simulation {
         damage?.follow()
         guard let damage, damage.member === member else { return false }
         switch error {
-        case .damaged(let file, _, _), .newerVersion(let file, _, _): return file == damage.path
+        case .damaged(let file, _, _), .newerVersion(let file, _, _):
+            // A running node reports damage of a journal as that of its store.
+            return file == damage.path || file + "-wal" == damage.path
         default: return false
         }
     }

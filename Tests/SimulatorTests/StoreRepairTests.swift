@@ -87,6 +87,23 @@ final class StoreRepairTests: ClusterOfThree {
         try checkRepaired(victim)
     }
 
+    func test_aDamagedJournalIsRepairedAndItsStoreIsNoImageMeanwhile() throws {
+        let (victim, leader) = (try follower(), try leader())
+        let store = try XCTUnwrap(victim.node?.cluster.localGroup.store)
+        letTimePass(.seconds(1))
+        // A frozen store keeps its batches in the journal.
+        store.freeze { _ in }
+        try leader.completeAndEvict(["a", "b", "c", "d"])
+        waitUntil("the journal has a batch") { store.journalByteCount > 0 && store.state == .idle }
+        victim.disk.flip("/data/state/1.state-wal", at: UInt64(store.journalByteCount - 100), mask: 1)
+        store.thaw(all: true)
+        waitUntil("the checkpoint finds it") { isSuspended(victim) }
+        var isRefused = false
+        store.freeze { if case .failure(.damaged) = $0 { isRefused = true } }
+        XCTAssertTrue(isRefused)
+        try checkRepaired(victim)
+    }
+
     func test_twoNodesAndBothGroupsAreRepairedAtOnce() throws {
         for machine in machines.prefix(2) { for group: GroupID in [0, 1] { try damage(machine, group: group) } }
         waitUntil("the scrub finds it") { machines.contains(where: isSuspended) }

@@ -10,7 +10,8 @@ struct CheckpointMark: Equatable {
     static let suffix = "-checkpoint"
     private static let magic = Array("RAFTOCKP".utf8)
     private static let version: UInt32 = 1
-    private static let pieceByteCount: UInt64 = 1 << 20
+    /// The journal is read in whole frames, so that each can be checked.
+    private static let pieceByteCount = UInt64(256 * frameByteCount)
     private static let fileByteCount = 8 + 4 + 8 + 4 + logHeaderByteCount + 4
     static let logHeaderByteCount = 32
     static let frameByteCount = 24 + StateVFS.pageByteCount
@@ -27,10 +28,9 @@ struct CheckpointMark: Equatable {
     /// Durable when it returns: the log of the store at `path` is about to be copied into it. Without a log, or with an
     /// empty one, there is nothing to mark. Blocks.
     /// - Parameter frameCount: the pages in the log that are committed; nil for all that it holds.
-    /// - Parameter written: the checksum of the log up to some end, if it is known.
-    static func save(for path: String, frameCount: Int?, written: (end: UInt64, checksum: UInt32)?, _ disk: any Disk)
-        throws(StorageError)
-    {
+    /// - Parameter vfs: knows what was written. A mark of damaged bytes would make the next start accept them.
+    static func save(for path: String, frameCount: Int?, writtenBy vfs: StateVFS) throws(StorageError) {
+        let (disk, known) = (vfs.disk, vfs.journalChecksums)
         let logPath = path + StateDatabase.writeAheadSuffix
         guard let log = try open(logPath, disk, .readWrite) else { return }
         defer { log.close() }
@@ -39,11 +39,11 @@ struct CheckpointMark: Equatable {
         guard byteCount > UInt64(logHeaderByteCount) else { return }
         try onDisk { () throws(DiskError) in try log.synchronizeData() }
         let sum =
-            if let written, written.end == byteCount { written.checksum } else {
-                try checksum(of: log, logPath, upTo: byteCount)
+            if let written = vfs.journalSum, written.end == byteCount { written.checksum } else {
+                try checksum(of: log, logPath, upTo: byteCount, known)
             }
         let mark = CheckpointMark(
-            header: try read(log, logPath, 0..<UInt64(logHeaderByteCount)), byteCount: byteCount, checksum: sum)
+            header: try read(log, logPath, 0..<UInt64(logHeaderByteCount), known), byteCount: byteCount, checksum: sum)
         try onDisk { () throws(DiskError) in try write(mark.encoded(), to: path + suffix, disk) }
     }
 
@@ -142,21 +142,24 @@ struct CheckpointMark: Equatable {
     }
 
     private static func read(
-        _ file: any DiskFile, _ path: String, _ range: Range<UInt64>
+        _ file: any DiskFile, _ path: String, _ range: Range<UInt64>, _ known: JournalChecksums? = nil
     ) throws(StorageError) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: range.count)
         try onDisk { () throws(DiskError) in try file.readAll(into: &bytes, at: range.lowerBound, path: path) }
+        try bytes.withUnsafeBytes { bytes in
+            Result { () throws(StorageError) -> Void in try known?.check(bytes, at: range.lowerBound, of: path) }
+        }.get()
         return bytes
     }
 
     /// Of what follows the header.
     private static func checksum(
-        of log: any DiskFile, _ path: String, upTo end: UInt64
+        of log: any DiskFile, _ path: String, upTo end: UInt64, _ known: JournalChecksums? = nil
     ) throws(StorageError) -> UInt32 {
         var checksum: UInt32 = 0
         var offset = UInt64(logHeaderByteCount)
         while offset < end {
-            let piece = try read(log, path, offset..<min(end, offset + pieceByteCount))
+            let piece = try read(log, path, offset..<min(end, offset + pieceByteCount), known)
             checksum = StateFiles.checksumOf(piece, continuing: checksum)
             offset += UInt64(piece.count)
         }

@@ -33,6 +33,8 @@ package final class GroupStore {
 
     /// The file is closed, and no other one has taken its place.
     package private(set) var hasFailedToAdopt = false
+    /// After this failure of a checkpoint the file may have a part of the journal, so it is no image.
+    private var checkpointFailure: StorageError?
     /// No checkpoint begins before all of them are set.
     private var thaws: [Cancellation] = []
     private var freezers: [(Result<FrozenStore, StorageError>) -> Void] = []
@@ -92,6 +94,7 @@ package final class GroupStore {
             guard let self, !isClosed, imageCount == self.imageCount else { return }
             guard case .failure(.noSpace(let error)) = result else {
                 (state, needsCheckpoint) = (.idle, false)
+                if case .failure(let error) = result { checkpointFailure = error }
                 if !isFirst { onSpace(nil) }
                 for freezer in takeFreezers() { freezer(result.map(makeFrozen)) }
                 return onCheckpoint(result.map { writtenIndex })
@@ -111,7 +114,7 @@ package final class GroupStore {
     /// delays it.
     package func adopt(_ path: String, index: LogIndex, completion: @escaping (Result<Void, StorageError>) -> Void) {
         (imageCount, imageIndex) = (imageCount + 1, index)
-        needsCheckpoint = false
+        (needsCheckpoint, checkpointFailure) = (false, nil)
         thaw(all: true)
         for freezer in takeFreezers() { freezer(.failure(.closed)) }
         retry?.cancel()
@@ -148,6 +151,7 @@ package final class GroupStore {
     /// Calls back once the file has every batch that is written now. Later batches stay in the journal until the file thaws.
     package func freeze(completion: @escaping (Result<FrozenStore, StorageError>) -> Void) {
         guard !isClosed, state != .adopting else { return completion(.failure(.closed)) }
+        if let checkpointFailure { return completion(.failure(checkpointFailure)) }
         if needsCheckpoint { freezers.append(completion) } else { completion(.success(makeFrozen())) }
     }
 

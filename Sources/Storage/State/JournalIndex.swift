@@ -9,6 +9,7 @@ final class JournalIndex: @unchecked Sendable {
     private var regions: [UnsafeMutableRawPointer] = []
     private var readerCounts = [Int](repeating: 0, count: Int(SQLITE_SHM_NLOCK))
     private var exclusiveSlots: UInt8 = 0
+    let checksums = JournalChecksums()
 
     /// The locks of one connection, a bit for each slot.
     struct Held {

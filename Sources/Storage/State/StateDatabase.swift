@@ -120,7 +120,7 @@ package final class StateDatabase {
     }
 
     private func markCheckpoint() throws(StorageError) {
-        try CheckpointMark.save(for: path, frameCount: loggedPageCount, written: vfs.journalSum, disk)
+        try CheckpointMark.save(for: path, frameCount: loggedPageCount, writtenBy: vfs)
     }
 
     /// What an earlier life wrote and could not synchronize can be read and is not on the disk: it is written once more

@@ -91,6 +91,13 @@ package final class StateStore {
             rows.database.close()
         }
 
+        /// The store is incomplete without its journal, so damage of either needs the same repair.
+        func attributeToStore(_ error: StorageError) -> StorageError {
+            let journal = path + StateDatabase.writeAheadSuffix
+            guard case .damaged(journal, let offset, let reason) = error else { return error }
+            return .damaged(file: path, offset: 0, reason: "at byte \(offset) of its journal \(journal), \(reason)")
+        }
+
         /// Damage that no start looks for, such as that of an index, shows when the page is needed. From then on the file
         /// is refused at the start, so that the node is repaired and does not stop again and again.
         func recordDamage(_ error: StorageError) {
@@ -342,6 +349,7 @@ package final class StateStore {
             do throws(StorageError) {
                 return .success(try body(file))
             } catch {
+                let error = file.attributeToStore(error)
                 file.recordDamage(error)
                 return .failure(error)
             }

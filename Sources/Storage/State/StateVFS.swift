@@ -15,6 +15,7 @@ final class StateVFS {
     let disk: any Disk
     /// Nil: the database has no other connection.
     let journalIndex: JournalIndex?
+    let journalChecksums: JournalChecksums
     /// Of the journal from the end of its header, as long as it has been written in order. Saves `CheckpointMark` reading it.
     fileprivate(set) var journalSum: (end: UInt64, checksum: UInt32)?
     /// The views that need the old content of each page that this connection changes.
@@ -41,6 +42,7 @@ final class StateVFS {
     init(disk: any Disk, journalIndex: JournalIndex?) {
         self.disk = disk
         self.journalIndex = journalIndex
+        journalChecksums = journalIndex?.checksums ?? JournalChecksums()
         let name = Array("raftoral-\(Self.count.next())".utf8CString)
         nameBytes = .allocate(capacity: name.count)
         nameBytes.initialize(from: name, count: name.count)
@@ -221,6 +223,7 @@ final class StateVFSFile {
         }
         methods.xTruncate = { file, byteCount in
             StateVFSFile.of(file)?.willChange(UInt64(max(0, byteCount))..<UInt64.max)
+            if let file = StateVFSFile.of(file), file.isJournal { file.vfs.journalChecksums.removeAll() }
             return StateVFSFile.of(file)?.attempt(6) { file throws(DiskError) in
                 try file.truncate(to: UInt64(max(0, byteCount)))
             } ?? SQLITE_IOERR
@@ -291,7 +294,15 @@ final class StateVFSFile {
     private func read(_ bytes: UnsafeMutableRawBufferPointer, at offset: Int64) -> Int32 {
         guard offset >= 0 else { return SQLITE_IOERR }
         if isDatabase { return readDatabase(bytes, at: UInt64(offset)) }
-        return read(bytes, from: UInt64(offset))
+        let result = read(bytes, from: UInt64(offset))
+        guard isJournal, result == SQLITE_OK else { return result }
+        do throws(StorageError) {
+            try vfs.journalChecksums.check(UnsafeRawBufferPointer(bytes), at: UInt64(offset), of: path)
+            return SQLITE_OK
+        } catch {
+            vfs.fail(error)
+            return raftoralExtended(SQLITE_IOERR, 32)
+        }
     }
 
     private func read(_ bytes: UnsafeMutableRawBufferPointer, from offset: UInt64) -> Int32 {
@@ -355,6 +366,7 @@ final class StateVFSFile {
         guard isDatabase else {
             let result = attempt(3) { file throws(DiskError) in try file.write(bytes, at: offset) }
             let isWritten = result == SQLITE_OK && isJournal
+            if isJournal { vfs.journalChecksums.record(bytes, at: offset, isWritten: isWritten) }
             let sum = offset == CheckpointMark.logHeaderByteCount ? (offset, 0) : vfs.journalSum
             vfs.journalSum = sum.flatMap { end, checksum in
                 isWritten && end == offset ? (end + UInt64(bytes.count), crc32c(bytes, continuing: checksum)) : nil

@@ -57,6 +57,8 @@ package final class StateStore {
         let disk: any Disk
         /// A checkpoint has failed, so the file may have pages that are written in part.
         var isTorn = false
+        /// The piece that the last scrub could not read.
+        var unreadablePiece: UInt64?
         /// Set once the file has its `DamageNote`. It is replaced only while nothing reads.
         var noted = Cancellation()
 
@@ -194,7 +196,7 @@ package final class StateStore {
             // The checkpoint of a damaged file may fail, and its note keeps a start from using it.
             if file.noted.isSet { file.rows.database.close() }
             try Self.replace(file.rows.database, file.path, by: path, file.disk)
-            (file.isTorn, file.noted) = (false, Cancellation())
+            (file.isTorn, file.unreadablePiece, file.noted) = (false, nil, Cancellation())
             file.rows = try Self.open(file.path, file.rows.schema, file.disk, file.limits)
             file.rows = try Self.makeShrinkable(file.rows, group: file.group, file.disk, file.limits)
         } completion: { [self] result in
@@ -221,6 +223,7 @@ package final class StateStore {
     func scrub(piece: UInt64, completion: @escaping (Result<UInt64?, StorageError>) -> Void) {
         write { file throws(StorageError) -> Result<UInt64?, StorageError> in
             if file.isTorn { return .success(nil) }
+            let wasUnreadable = file.unreadablePiece.take() == piece
             if let next = try? StatePages.check(piece: piece, of: file.path, file.disk) { return .success(next) }
             // Only an error that repeats is damage.
             do throws(StorageError) {
@@ -229,6 +232,9 @@ package final class StateStore {
                 guard case .disk(let cause) = error, cause.kind == .io, cause.operation == "read" else {
                     return .failure(error)
                 }
+                // A short outage of the disk fails both attempts. A bad sector also fails the next scrub, after a pause.
+                file.unreadablePiece = piece
+                guard wasUnreadable else { return .failure(error) }
                 return .failure(.damaged(file: file.path, offset: 0, reason: "\(cause)"))
             }
         } completion: {

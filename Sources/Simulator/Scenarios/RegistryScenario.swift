@@ -50,10 +50,14 @@ enum RegistryScenario {
             Temporal.UpdateNamespaceRequest(
                 namespace: name, updateInfo: .init(description: "changed"),
                 config: .init(workflowExecutionRetentionTtl: retention)))
-        script.call(Temporal.UpdateNamespaceRequest(namespace: name, updateInfo: .init(state: .deprecated)))
-        script.call(Temporal.DescribeNamespaceRequest(namespace: name)) {
+        script.call(Temporal.UpdateNamespaceRequest(namespace: name, updateInfo: .init(state: .deprecated))) {
             script.require($0.namespaceInfo?.description == "changed", "the namespace has lost its description")
             script.require($0.config?.workflowExecutionRetentionTtl == retention, "the namespace has another retention")
+        }
+        // A node that knows no leader describes a namespace from its own state, which may be behind.
+        script.wait(for: "the changes of the namespace", asking: Temporal.DescribeNamespaceRequest(namespace: name)) {
+            $0.namespaceInfo?.state == .deprecated && $0.namespaceInfo?.description == "changed"
+                && $0.config?.workflowExecutionRetentionTtl == retention
         }
         script.expectRefusal(of: start("late"), with: .failedPrecondition)
         script.call(

@@ -44,6 +44,23 @@ final class UnreadyNodeTests: ClusterOfThree {
             })
     }
 
+    func test_aNodeWithoutALeaderDescribesTheNamespacesThatItHasAndDeniesNoOther() throws {
+        let (victim, writer) = (try follower(), caller(of: try leader()))
+        for other in machines where other !== victim { network.block(other.address.host, victim.address.host) }
+        let registration = Temporal.RegisterNamespaceRequest(
+            namespace: "new", workflowExecutionRetentionPeriod: .init(seconds: 86_400))
+        _ = try ask(writer, Path.registerNamespace, registration.encoded()).get()
+        waitUntil("it knows no leader") { victim.node?.cluster.groups[1].leader == NodeID.none }
+        func describe(_ name: String) throws -> Answer {
+            try ask(
+                caller(of: victim), Path.describeNamespace, Temporal.DescribeNamespaceRequest(namespace: name).encoded()
+            )
+        }
+        XCTAssertNoThrow(try describe("default").get())
+        guard case .failure(let status) = try describe("new") else { return XCTFail("it is not behind") }
+        XCTAssertEqual(status.code, .unavailable)
+    }
+
     private var waits: [(path: String, request: [UInt8])] {
         let update = Temporal.Request(
             meta: Temporal.Meta(updateID: "u"), input: Temporal.Input(name: "change").encoded())

@@ -45,16 +45,18 @@ package struct NamespaceCalls: FeatureCalls {
     // MARK: - Reading
 
     /// Workers describe their namespace when they start, which has to work during an election, too.
-    private func read(for call: any ServiceCall, _ body: @escaping (ExecutionMachine) -> Void) {
-        workflows.read(stale: workflows.group.leader == .none, for: call, body)
-    }
+    private var readsStale: Bool { workflows.group.leader == .none }
 
     private func id(of namespace: Namespace) -> String { namespace.number == 0 ? node.clusterID : namespace.record.id }
 
+    private func find(name: String, id: String) -> Namespace? {
+        let namespaces = workflows.engine.namespaces
+        return id.isEmpty ? namespaces[name] : namespaces.all.first { self.id(of: $0) == id }
+    }
+
     /// Nil: the call has failed.
     private func find(name: String, id: String, for call: any ServiceCall) -> Namespace? {
-        let namespaces = workflows.engine.namespaces
-        let found = id.isEmpty ? namespaces[name] : namespaces.all.first { self.id(of: $0) == id }
+        let found = find(name: name, id: id)
         if found == nil { call.failForUnknownNamespace(id.isEmpty ? name : id) }
         return found
     }
@@ -68,7 +70,8 @@ package struct NamespaceCalls: FeatureCalls {
 
     func describeNamespace(_ call: any ServiceCall, _ request: Temporal.DescribeNamespaceRequest) {
         guard accept(name: request.namespace, id: request.id, call) else { return }
-        read(for: call) { _ in
+        // SDKs do not retry `NOT_FOUND`, so it must not come from a state that is behind.
+        workflows.read(stale: readsStale && find(name: request.namespace, id: request.id) != nil, for: call) { _ in
             if let namespace = find(name: request.namespace, id: request.id, for: call) {
                 call.respond(description(of: namespace))
             }
@@ -81,7 +84,7 @@ package struct NamespaceCalls: FeatureCalls {
             return call.refusePageToken(of: "namespaces")
         }
         let count = request.pageSize > 0 ? min(Int(request.pageSize), Self.pageSizeMax) : Self.pageSizeDefault
-        read(for: call) { engine in
+        workflows.read(stale: readsStale, for: call) { engine in
             let rest = engine.namespaces.all.drop { $0.number < first }
             call.respond(
                 Temporal.ListNamespacesResponse(

@@ -27,7 +27,8 @@ struct QuotaCalls {
         let retention = min(request.retentionSeconds, NamespaceRules.foreverMilliseconds / 1_000) * 1_000
         // Like the description of a namespace, this works without a leader and on a full disk.
         // A count of expiring runs decides about their deletion, so it never comes from a node that may be behind.
-        workflows.read(stale: retention == 0 && workflows.group.leader == .none, for: call) { engine in
+        let isKnown = workflows.engine.namespaces[request.namespaceName] != nil
+        workflows.read(stale: retention == 0 && isKnown && workflows.group.leader == .none, for: call) { engine in
             guard let namespace = workflows.namespace(request.namespaceName, for: call) else { return }
             let now = max(engine.newestMilliseconds, workflows.group.milliseconds)
             let (expiry, newExpiry) = (namespace.expiry(at: now), now &- retention)

@@ -20,12 +20,18 @@ public protocol NodeObserver: AnyObject, Sendable {
     func passedLeaseCheck(node: NodeID)
     /// An empty node has made a promise durable.
     func promisedToFound()
+    /// The node has closed its replica of `former`, and will switch its data directory. A crash may come before or after the switch.
+    func willRegroup(node: NodeID, from former: GroupID, to group: GroupID)
+    /// The node has a first state of `group`, and is about to switch to it. After a split, it is the state of `source` at `index`.
+    func founds(_ group: GroupID, node: NodeID, source: GroupID?, index: LogIndex, term: Term, digest: UInt64)
 }
 
 @_spi(Simulation)
 extension NodeObserver {
     public func passedLeaseCheck(node: NodeID) {}
     public func promisedToFound() {}
+    public func willRegroup(node: NodeID, from former: GroupID, to group: GroupID) {}
+    public func founds(_ group: GroupID, node: NodeID, source: GroupID?, index: LogIndex, term: Term, digest: UInt64) {}
 }
 
 extension RaftGroup {

@@ -50,6 +50,14 @@ package protocol StateMachine: AnyObject {
     func begin(level: UInt32, milliseconds: Int64, random: inout SeededRandom)
     /// A restore or a recovery continues from this state at `index`. The old cluster may have applied further entries.
     func didRewind(to index: LogIndex)
+    /// Nil if the group has never taken part in a split.
+    var split: SplitState? { get }
+    /// By number. On the old side of a split it includes the frozen ones. The new side has none before the commit.
+    var ownedNamespaces: [NamespacePlace] { get }
+    /// Why these namespaces cannot move to a new group now; nil if they can.
+    func obstacle(toMoving namespaces: [NamespacePlace]) -> String?
+    /// To be proposed without a proposal object.
+    func payload(for entry: SplitEntry) -> [UInt8]
 }
 
 /// The machines of all groups but that of the membership, and the tables in which they keep their state.
@@ -81,6 +89,10 @@ extension StateMachine {
     package var isNearlyFull: Bool { false }
     package var fence: FenceState { FenceState() }
     package func didRewind(to index: LogIndex) {}
+    package var split: SplitState? { nil }
+    package var ownedNamespaces: [NamespacePlace] { [] }
+    package func obstacle(toMoving namespaces: [NamespacePlace]) -> String? { nil }
+    package func payload(for entry: SplitEntry) -> [UInt8] { [] }
     /// The membership is small, and a node with a larger disk has to be able to join.
     package func mayUseReserve(_ payload: ArraySlice<UInt8>) -> Bool { true }
 

@@ -33,6 +33,16 @@ package struct Method: Sendable {
     /// Which node answers. Other nodes forward the call to the leader of the workflows.
     package enum Node: Sendable { case any, leader }
 
+    /// Which workflow group answers.
+    package enum Group: Sendable {
+        /// The one that owns the namespace of the request; group 1 for a request that may name one and does not.
+        case namespace
+        /// Group 1, which has the names of the namespaces, the variables and the Nexus endpoints.
+        case first
+        /// That of the node that has got the call.
+        case own
+    }
+
     /// What happens to a call while its server sends clients away.
     package enum Dismissal: Sendable {
         /// It is served, and its connection stays: a call of a node, an operator or a load balancer.
@@ -60,6 +70,7 @@ package struct Method: Sendable {
     package let level: UInt32
     /// The method is not served while runs of release 0.1.0 are converted.
     package let needsRuns: Bool
+    package let group: Group
     package let node: Node
     package let whenUnready: Dismissal
     package let size: Size
@@ -70,7 +81,7 @@ package struct Method: Sendable {
 
     package init(
         _ path: String, role: Role, audit: Audit = .none, namespace: Scope = .cluster, level: UInt32 = 0,
-        needsRuns: Bool = false,
+        needsRuns: Bool = false, group: Group? = nil,
         node: Node = .any, whenUnready: Dismissal = .stays, size: Size = .normal, target: String = "",
         answeredTarget: String = ""
     ) {
@@ -82,6 +93,7 @@ package struct Method: Sendable {
         self.namespace = namespace
         self.level = level
         self.needsRuns = needsRuns
+        self.group = group ?? (namespace == .existing ? .namespace : .own)
         self.node = node
         self.whenUnready = whenUnready
         self.size = size

@@ -25,6 +25,7 @@ COLUMNS = {
     "namespace": "namespace",
     "level": "level",
     "runs": "needsRuns",
+    "group": "group",
     "node": "node",
     "unready": "whenUnready",
     "size": "size",

@@ -142,6 +142,231 @@ void   raftoral__forwarded_call__free_unpacked
   assert(message->base.descriptor == &raftoral__forwarded_call__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__call_routing__init
+                     (Raftoral__CallRouting         *message)
+{
+  static const Raftoral__CallRouting init_value = RAFTORAL__CALL_ROUTING__INIT;
+  *message = init_value;
+}
+size_t raftoral__call_routing__get_packed_size
+                     (const Raftoral__CallRouting *message)
+{
+  assert(message->base.descriptor == &raftoral__call_routing__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__call_routing__pack
+                     (const Raftoral__CallRouting *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__call_routing__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__call_routing__pack_to_buffer
+                     (const Raftoral__CallRouting *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__call_routing__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__CallRouting *
+       raftoral__call_routing__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__CallRouting *)
+     protobuf_c_message_unpack (&raftoral__call_routing__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__call_routing__free_unpacked
+                     (Raftoral__CallRouting *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__call_routing__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__probe_group_request__init
+                     (Raftoral__ProbeGroupRequest         *message)
+{
+  static const Raftoral__ProbeGroupRequest init_value = RAFTORAL__PROBE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__probe_group_request__get_packed_size
+                     (const Raftoral__ProbeGroupRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__probe_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__probe_group_request__pack
+                     (const Raftoral__ProbeGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__probe_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__probe_group_request__pack_to_buffer
+                     (const Raftoral__ProbeGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__probe_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ProbeGroupRequest *
+       raftoral__probe_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ProbeGroupRequest *)
+     protobuf_c_message_unpack (&raftoral__probe_group_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__probe_group_request__free_unpacked
+                     (Raftoral__ProbeGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__probe_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__probe_group_response__init
+                     (Raftoral__ProbeGroupResponse         *message)
+{
+  static const Raftoral__ProbeGroupResponse init_value = RAFTORAL__PROBE_GROUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__probe_group_response__get_packed_size
+                     (const Raftoral__ProbeGroupResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__probe_group_response__pack
+                     (const Raftoral__ProbeGroupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__probe_group_response__pack_to_buffer
+                     (const Raftoral__ProbeGroupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__ProbeGroupResponse *
+       raftoral__probe_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__ProbeGroupResponse *)
+     protobuf_c_message_unpack (&raftoral__probe_group_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__probe_group_response__free_unpacked
+                     (Raftoral__ProbeGroupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__probe_group_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__find_task_request__init
+                     (Raftoral__FindTaskRequest         *message)
+{
+  static const Raftoral__FindTaskRequest init_value = RAFTORAL__FIND_TASK_REQUEST__INIT;
+  *message = init_value;
+}
+size_t raftoral__find_task_request__get_packed_size
+                     (const Raftoral__FindTaskRequest *message)
+{
+  assert(message->base.descriptor == &raftoral__find_task_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__find_task_request__pack
+                     (const Raftoral__FindTaskRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__find_task_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__find_task_request__pack_to_buffer
+                     (const Raftoral__FindTaskRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__find_task_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FindTaskRequest *
+       raftoral__find_task_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FindTaskRequest *)
+     protobuf_c_message_unpack (&raftoral__find_task_request__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__find_task_request__free_unpacked
+                     (Raftoral__FindTaskRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__find_task_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__find_task_response__init
+                     (Raftoral__FindTaskResponse         *message)
+{
+  static const Raftoral__FindTaskResponse init_value = RAFTORAL__FIND_TASK_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t raftoral__find_task_response__get_packed_size
+                     (const Raftoral__FindTaskResponse *message)
+{
+  assert(message->base.descriptor == &raftoral__find_task_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__find_task_response__pack
+                     (const Raftoral__FindTaskResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__find_task_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__find_task_response__pack_to_buffer
+                     (const Raftoral__FindTaskResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__find_task_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__FindTaskResponse *
+       raftoral__find_task_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__FindTaskResponse *)
+     protobuf_c_message_unpack (&raftoral__find_task_response__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__find_task_response__free_unpacked
+                     (Raftoral__FindTaskResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__find_task_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__forwarded_answer__init
                      (Raftoral__ForwardedAnswer         *message)
 {
@@ -5153,7 +5378,7 @@ const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor =
   (ProtobufCMessageInit) raftoral__run_nexus_task_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptors[5] =
 {
   {
     "method",
@@ -5203,17 +5428,30 @@ static const ProtobufCFieldDescriptor raftoral__forwarded_call__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "routing",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedCall, routing),
+    &raftoral__call_routing__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__forwarded_call__field_indices_by_name[] = {
   2,   /* field[2] = call_id */
   3,   /* field[3] = copy */
   0,   /* field[0] = method */
   1,   /* field[1] = request */
+  4,   /* field[4] = routing */
 };
 static const ProtobufCIntRange raftoral__forwarded_call__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
 {
@@ -5223,14 +5461,405 @@ const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor =
   "Raftoral__ForwardedCall",
   "raftoral",
   sizeof(Raftoral__ForwardedCall),
-  4,
+  5,
   raftoral__forwarded_call__field_descriptors,
   raftoral__forwarded_call__field_indices_by_name,
   1,  raftoral__forwarded_call__number_ranges,
   (ProtobufCMessageInit) raftoral__forwarded_call__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__call_routing__field_descriptors[15] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cluster_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_for_group",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, is_for_group),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_for_leader",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, is_for_leader),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespace_ordinal",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, namespace_ordinal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log_milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, log_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "needs_admission",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, needs_admission),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "needs_quota",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, needs_quota),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "principal",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, principal),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lacks_cluster_role",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, lacks_cluster_role),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "traceparent",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, traceparent),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "tracestate",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, tracestate),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "supported_features",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, supported_features),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "client_name",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__CallRouting, client_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__call_routing__field_indices_by_name[] = {
+  14,   /* field[14] = client_name */
+  1,   /* field[1] = cluster_id */
+  0,   /* field[0] = group_id */
+  2,   /* field[2] = is_for_group */
+  3,   /* field[3] = is_for_leader */
+  10,   /* field[10] = lacks_cluster_role */
+  6,   /* field[6] = log_milliseconds */
+  4,   /* field[4] = namespace */
+  5,   /* field[5] = namespace_ordinal */
+  7,   /* field[7] = needs_admission */
+  8,   /* field[8] = needs_quota */
+  9,   /* field[9] = principal */
+  13,   /* field[13] = supported_features */
+  11,   /* field[11] = traceparent */
+  12,   /* field[12] = tracestate */
+};
+static const ProtobufCIntRange raftoral__call_routing__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 15 }
+};
+const ProtobufCMessageDescriptor raftoral__call_routing__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.CallRouting",
+  "CallRouting",
+  "Raftoral__CallRouting",
+  "raftoral",
+  sizeof(Raftoral__CallRouting),
+  15,
+  raftoral__call_routing__field_descriptors,
+  raftoral__call_routing__field_indices_by_name,
+  1,  raftoral__call_routing__number_ranges,
+  (ProtobufCMessageInit) raftoral__call_routing__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define raftoral__probe_group_request__field_descriptors NULL
+#define raftoral__probe_group_request__field_indices_by_name NULL
+#define raftoral__probe_group_request__number_ranges NULL
+const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ProbeGroupRequest",
+  "ProbeGroupRequest",
+  "Raftoral__ProbeGroupRequest",
+  "raftoral",
+  sizeof(Raftoral__ProbeGroupRequest),
+  0,
+  raftoral__probe_group_request__field_descriptors,
+  raftoral__probe_group_request__field_indices_by_name,
+  0,  raftoral__probe_group_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__probe_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__probe_group_response__field_descriptors[3] =
+{
+  {
+    "cluster_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ProbeGroupResponse, cluster_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ProbeGroupResponse, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "leader_node_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ProbeGroupResponse, leader_node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__probe_group_response__field_indices_by_name[] = {
+  0,   /* field[0] = cluster_id */
+  1,   /* field[1] = group_id */
+  2,   /* field[2] = leader_node_id */
+};
+static const ProtobufCIntRange raftoral__probe_group_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.ProbeGroupResponse",
+  "ProbeGroupResponse",
+  "Raftoral__ProbeGroupResponse",
+  "raftoral",
+  sizeof(Raftoral__ProbeGroupResponse),
+  3,
+  raftoral__probe_group_response__field_descriptors,
+  raftoral__probe_group_response__field_indices_by_name,
+  1,  raftoral__probe_group_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__probe_group_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__find_task_request__field_descriptors[2] =
+{
+  {
+    "method",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FindTaskRequest, method),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FindTaskRequest, request),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__find_task_request__field_indices_by_name[] = {
+  0,   /* field[0] = method */
+  1,   /* field[1] = request */
+};
+static const ProtobufCIntRange raftoral__find_task_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__find_task_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FindTaskRequest",
+  "FindTaskRequest",
+  "Raftoral__FindTaskRequest",
+  "raftoral",
+  sizeof(Raftoral__FindTaskRequest),
+  2,
+  raftoral__find_task_request__field_descriptors,
+  raftoral__find_task_request__field_indices_by_name,
+  1,  raftoral__find_task_request__number_ranges,
+  (ProtobufCMessageInit) raftoral__find_task_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__find_task_response__field_descriptors[1] =
+{
+  {
+    "namespace",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__FindTaskResponse, namespace_),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__find_task_response__field_indices_by_name[] = {
+  0,   /* field[0] = namespace */
+};
+static const ProtobufCIntRange raftoral__find_task_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.FindTaskResponse",
+  "FindTaskResponse",
+  "Raftoral__FindTaskResponse",
+  "raftoral",
+  sizeof(Raftoral__FindTaskResponse),
+  1,
+  raftoral__find_task_response__field_descriptors,
+  raftoral__find_task_response__field_indices_by_name,
+  1,  raftoral__find_task_response__number_ranges,
+  (ProtobufCMessageInit) raftoral__find_task_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descriptors[8] =
 {
   {
     "response",
@@ -5280,17 +5909,69 @@ static const ProtobufCFieldDescriptor raftoral__forwarded_answer__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "detour",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedAnswer, detour),
+    &raftoral__detour__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "leader_node_id",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedAnswer, leader_node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log_milliseconds",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedAnswer, log_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_counted",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ForwardedAnswer, has_counted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__forwarded_answer__field_indices_by_name[] = {
   1,   /* field[1] = code */
   3,   /* field[3] = details */
+  4,   /* field[4] = detour */
+  7,   /* field[7] = has_counted */
+  5,   /* field[5] = leader_node_id */
+  6,   /* field[6] = log_milliseconds */
   2,   /* field[2] = message */
   0,   /* field[0] = response */
 };
 static const ProtobufCIntRange raftoral__forwarded_answer__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor =
 {
@@ -5300,7 +5981,7 @@ const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor =
   "Raftoral__ForwardedAnswer",
   "raftoral",
   sizeof(Raftoral__ForwardedAnswer),
-  4,
+  8,
   raftoral__forwarded_answer__field_descriptors,
   raftoral__forwarded_answer__field_indices_by_name,
   1,  raftoral__forwarded_answer__number_ranges,
@@ -13659,6 +14340,38 @@ const ProtobufCMessageDescriptor raftoral__end_backup_response__descriptor =
   (ProtobufCMessageInit) raftoral__end_backup_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCEnumValue raftoral__detour__enum_values_by_number[4] =
+{
+  { "NO_DETOUR", "RAFTORAL__DETOUR__NO_DETOUR", 0 },
+  { "OTHER_NODE", "RAFTORAL__DETOUR__OTHER_NODE", 1 },
+  { "OTHER_GROUP", "RAFTORAL__DETOUR__OTHER_GROUP", 2 },
+  { "UNKNOWN_NAME", "RAFTORAL__DETOUR__UNKNOWN_NAME", 3 },
+};
+static const ProtobufCIntRange raftoral__detour__value_ranges[] = {
+{0, 0},{0, 4}
+};
+static const ProtobufCEnumValueIndex raftoral__detour__enum_values_by_name[4] =
+{
+  { "NO_DETOUR", 0 },
+  { "OTHER_GROUP", 2 },
+  { "OTHER_NODE", 1 },
+  { "UNKNOWN_NAME", 3 },
+};
+const ProtobufCEnumDescriptor raftoral__detour__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.Detour",
+  "Detour",
+  "Raftoral__Detour",
+  "raftoral",
+  4,
+  raftoral__detour__enum_values_by_number,
+  4,
+  raftoral__detour__enum_values_by_name,
+  1,
+  raftoral__detour__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
 static const ProtobufCEnumValue raftoral__handshake_verdict__enum_values_by_number[3] =
 {
   { "ADMITTED", "RAFTORAL__HANDSHAKE_VERDICT__ADMITTED", 0 },
@@ -13911,7 +14624,7 @@ const ProtobufCEnumDescriptor raftoral__id_conflict__descriptor =
   raftoral__id_conflict__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[10] =
+static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptors[12] =
 {
   { "SendMessage", &raftoral__raft_message__descriptor, &raftoral__message_response__descriptor },
   { "Discover", &raftoral__discovery_request__descriptor, &raftoral__discovery_response__descriptor },
@@ -13922,17 +14635,21 @@ static const ProtobufCMethodDescriptor raftoral__raft_service__method_descriptor
   { "Handshake", &raftoral__handshake_request__descriptor, &raftoral__handshake_response__descriptor },
   { "ReportInstances", &raftoral__instance_report__descriptor, &raftoral__message_response__descriptor },
   { "Forward", &raftoral__forwarded_call__descriptor, &raftoral__forwarded_answer__descriptor },
+  { "ProbeGroup", &raftoral__probe_group_request__descriptor, &raftoral__probe_group_response__descriptor },
+  { "FindTask", &raftoral__find_task_request__descriptor, &raftoral__find_task_response__descriptor },
   { "RunNexusTask", &raftoral__run_nexus_task_request__descriptor, &raftoral__run_nexus_task_response__descriptor },
 };
 const unsigned raftoral__raft_service__method_indices_by_name[] = {
   1,        /* Discover */
+  10,        /* FindTask */
   8,        /* Forward */
   6,        /* Handshake */
   2,        /* Meet */
   5,        /* OfferImage */
+  9,        /* ProbeGroup */
   4,        /* ReadImage */
   7,        /* ReportInstances */
-  9,        /* RunNexusTask */
+  11,        /* RunNexusTask */
   0,        /* SendMessage */
   3         /* StreamMessages */
 };
@@ -13943,7 +14660,7 @@ const ProtobufCServiceDescriptor raftoral__raft_service__descriptor =
   "RaftService",
   "Raftoral__RaftService",
   "raftoral",
-  10,
+  12,
   raftoral__raft_service__method_descriptors,
   raftoral__raft_service__method_indices_by_name
 };
@@ -14019,13 +14736,29 @@ void raftoral__raft_service__forward(ProtobufCService *service,
   assert(service->descriptor == &raftoral__raft_service__descriptor);
   service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void raftoral__raft_service__probe_group(ProtobufCService *service,
+                                         const Raftoral__ProbeGroupRequest *input,
+                                         Raftoral__ProbeGroupResponse_Closure closure,
+                                         void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void raftoral__raft_service__find_task(ProtobufCService *service,
+                                       const Raftoral__FindTaskRequest *input,
+                                       Raftoral__FindTaskResponse_Closure closure,
+                                       void *closure_data)
+{
+  assert(service->descriptor == &raftoral__raft_service__descriptor);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
                                             Raftoral__RunNexusTaskResponse_Closure closure,
                                             void *closure_data)
 {
   assert(service->descriptor == &raftoral__raft_service__descriptor);
-  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
                                    Raftoral__RaftService_ServiceDestroy destroy)

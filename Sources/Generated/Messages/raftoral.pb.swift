@@ -7,6 +7,39 @@ import RaftoralCProtobuf
 import RaftoralProtobuf
 import RaftoralRaft
 
+/// Why a node has not served a call. In all these cases it is safe to repeat the call.
+public enum Detour: ProtobufEnum {
+    case noDetour
+    /// This node does not serve the group, or does not lead it.
+    case otherNode
+    /// The namespace is frozen, or the group does not own it.
+    case otherGroup
+    /// The group knows no such namespace, and only group 1 can say that there is none.
+    case unknownName
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .noDetour
+        case 1: self = .otherNode
+        case 2: self = .otherGroup
+        case 3: self = .unknownName
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .noDetour: 0
+        case .otherNode: 1
+        case .otherGroup: 2
+        case .unknownName: 3
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// What the end of a run does to a child that it does not await.
 public enum ParentEnd: ProtobufEnum {
     case unspecified
@@ -177,12 +210,15 @@ public struct ForwardedCall: WireMessage {
     public var callID: String
     /// Counts from 1 how often it has been passed on; 0 from nodes of 0.2.0.
     public var copy: UInt32
+    /// Absent: the call is for the leader of a cluster with one group.
+    public var routing: Optional<CallRouting>
 
-    public init(method: String = "", request: [UInt8] = [], callID: String = "", copy: UInt32 = 0) {
+    public init(method: String = "", request: [UInt8] = [], callID: String = "", copy: UInt32 = 0, routing: CallRouting? = nil) {
         self.method = method
         self.request = request
         self.callID = callID
         self.copy = copy
+        self.routing = routing
     }
 }
 
@@ -204,15 +240,248 @@ extension ForwardedCall: ProtobufMessage {
             method: try FieldReader.text(raw.pointee.method, "raftoral.ForwardedCall.method"),
             request: FieldReader.bytes(raw.pointee.request),
             callID: try FieldReader.text(raw.pointee.call_id, "raftoral.ForwardedCall.call_id"),
-            copy: raw.pointee.copy)
+            copy: raw.pointee.copy,
+            routing: try FieldReader.message(raw.pointee.routing))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if let value = self.routing { do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) } }
         if self.copy != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.copy)) }
         if !self.callID.isEmpty { writer.text(3, self.callID) }
         if !self.request.isEmpty { writer.bytes(2, self.request) }
         if !self.method.isEmpty { writer.text(1, self.method) }
+    }
+}
+
+/// What a call needs on its way to a workflow group, from protocol level 8 on.
+public struct CallRouting: WireMessage {
+    public var groupID: GroupID
+    public var clusterID: String
+    /// The sender has chosen the group, whichever namespace the request names.
+    public var isForGroup: Bool
+    public var isForLeader: Bool
+    /// The namespace that the group must own, by name or by its number plus 1.
+    public var namespace: String
+    public var namespaceOrdinal: UInt64
+    /// The newest time in the log of the sending group, which the receiver reaches first. 0: the sender is no group.
+    public var logMilliseconds: Int64
+    public var needsAdmission: Bool
+    /// It has not counted for its namespace's quota yet.
+    public var needsQuota: Bool
+    /// Temporal.api.common.v1.Principal.
+    public var principal: [UInt8]
+    /// The caller has the method's role only for its namespace.
+    public var lacksClusterRole: Bool
+    public var trace: Optional<TraceContext>
+    public var supportedFeatures: String
+    public var clientName: String
+
+    public init(groupID: GroupID = 0, clusterID: String = "", isForGroup: Bool = false, isForLeader: Bool = false, namespace: String = "", namespaceOrdinal: UInt64 = 0, logMilliseconds: Int64 = 0, needsAdmission: Bool = false, needsQuota: Bool = false, principal: [UInt8] = [], lacksClusterRole: Bool = false, trace: TraceContext? = nil, supportedFeatures: String = "", clientName: String = "") {
+        self.groupID = groupID
+        self.clusterID = clusterID
+        self.isForGroup = isForGroup
+        self.isForLeader = isForLeader
+        self.namespace = namespace
+        self.namespaceOrdinal = namespaceOrdinal
+        self.logMilliseconds = logMilliseconds
+        self.needsAdmission = needsAdmission
+        self.needsQuota = needsQuota
+        self.principal = principal
+        self.lacksClusterRole = lacksClusterRole
+        self.trace = trace
+        self.supportedFeatures = supportedFeatures
+        self.clientName = clientName
+    }
+}
+
+extension CallRouting: ProtobufMessage {
+    public typealias Raw = Raftoral__CallRouting
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__call_routing__init(raw) }
+    public static var protobufName: StaticString { "raftoral.CallRouting" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__call_routing__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.CallRouting.group_id"),
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.CallRouting.cluster_id"),
+            isForGroup: raw.pointee.is_for_group != 0,
+            isForLeader: raw.pointee.is_for_leader != 0,
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.CallRouting.namespace"),
+            namespaceOrdinal: raw.pointee.namespace_ordinal,
+            logMilliseconds: raw.pointee.log_milliseconds,
+            needsAdmission: raw.pointee.needs_admission != 0,
+            needsQuota: raw.pointee.needs_quota != 0,
+            principal: FieldReader.bytes(raw.pointee.principal),
+            lacksClusterRole: raw.pointee.lacks_cluster_role != 0,
+            trace: TraceContext(traceparent: try FieldReader.text(raw.pointee.traceparent, "raftoral.CallRouting.traceparent"), tracestate: try FieldReader.text(raw.pointee.tracestate, "raftoral.CallRouting.tracestate")),
+            supportedFeatures: try FieldReader.text(raw.pointee.supported_features, "raftoral.CallRouting.supported_features"),
+            clientName: try FieldReader.text(raw.pointee.client_name, "raftoral.CallRouting.client_name"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.clientName.isEmpty { writer.text(15, self.clientName) }
+        if !self.supportedFeatures.isEmpty { writer.text(14, self.supportedFeatures) }
+        if !(self.trace?.tracestate ?? "").isEmpty { writer.text(13, (self.trace?.tracestate ?? "")) }
+        if !(self.trace?.traceparent ?? "").isEmpty { writer.text(12, (self.trace?.traceparent ?? "")) }
+        if self.lacksClusterRole { writer.varint(11, self.lacksClusterRole ? 1 : 0) }
+        if !self.principal.isEmpty { writer.bytes(10, self.principal) }
+        if self.needsQuota { writer.varint(9, self.needsQuota ? 1 : 0) }
+        if self.needsAdmission { writer.varint(8, self.needsAdmission ? 1 : 0) }
+        if self.logMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
+        if self.namespaceOrdinal != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.namespaceOrdinal)) }
+        if !self.namespace.isEmpty { writer.text(5, self.namespace) }
+        if self.isForLeader { writer.varint(4, self.isForLeader ? 1 : 0) }
+        if self.isForGroup { writer.varint(3, self.isForGroup ? 1 : 0) }
+        if !self.clusterID.isEmpty { writer.text(2, self.clusterID) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+public struct ProbeGroupRequest: WireMessage {
+    public init() {
+    }
+}
+
+extension ProbeGroupRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__ProbeGroupRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__probe_group_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ProbeGroupRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__probe_group_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init()
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+    }
+}
+
+public struct ProbeGroupResponse: WireMessage {
+    public var clusterID: String
+    /// The workflow group that the node is ready to serve; 0: none.
+    public var groupID: GroupID
+    public var leaderNodeID: NodeID
+
+    public init(clusterID: String = "", groupID: GroupID = 0, leaderNodeID: NodeID = 0) {
+        self.clusterID = clusterID
+        self.groupID = groupID
+        self.leaderNodeID = leaderNodeID
+    }
+}
+
+extension ProbeGroupResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__ProbeGroupResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__probe_group_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.ProbeGroupResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__probe_group_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            clusterID: try FieldReader.text(raw.pointee.cluster_id, "raftoral.ProbeGroupResponse.cluster_id"),
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.ProbeGroupResponse.group_id"),
+            leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ProbeGroupResponse.leader_node_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.leaderNodeID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+        if !self.clusterID.isEmpty { writer.text(1, self.clusterID) }
+    }
+}
+
+public struct FindTaskRequest: WireMessage {
+    /// The path of a worker's report.
+    public var method: String
+    /// The report, which names no namespace.
+    public var request: [UInt8]
+
+    public init(method: String = "", request: [UInt8] = []) {
+        self.method = method
+        self.request = request
+    }
+}
+
+extension FindTaskRequest: ProtobufMessage {
+    public typealias Raw = Raftoral__FindTaskRequest
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__find_task_request__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FindTaskRequest" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__find_task_request__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            method: try FieldReader.text(raw.pointee.method, "raftoral.FindTaskRequest.method"),
+            request: FieldReader.bytes(raw.pointee.request))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.request.isEmpty { writer.bytes(2, self.request) }
+        if !self.method.isEmpty { writer.text(1, self.method) }
+    }
+}
+
+public struct FindTaskResponse: WireMessage {
+    /// Empty: the group does not have the task.
+    public var namespace: String
+
+    public init(namespace: String = "") {
+        self.namespace = namespace
+    }
+}
+
+extension FindTaskResponse: ProtobufMessage {
+    public typealias Raw = Raftoral__FindTaskResponse
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__find_task_response__init(raw) }
+    public static var protobufName: StaticString { "raftoral.FindTaskResponse" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__find_task_response__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            namespace: try FieldReader.text(raw.pointee.namespace_, "raftoral.FindTaskResponse.namespace"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespace.isEmpty { writer.text(1, self.namespace) }
     }
 }
 
@@ -223,12 +492,24 @@ public struct ForwardedAnswer: WireMessage {
     public var message: String
     /// Google.protobuf.Any.
     public var details: [UInt8]
+    /// Only for calls with `routing`.
+    public var detour: Detour
+    /// Of the group that was asked; 0: not known.
+    public var leaderNodeID: NodeID
+    /// The newest time in the group's log, if the call had one.
+    public var logMilliseconds: Int64
+    /// The call has counted for its namespace's quota.
+    public var hasCounted: Bool
 
-    public init(response: [UInt8] = [], code: UInt32 = 0, message: String = "", details: [UInt8] = []) {
+    public init(response: [UInt8] = [], code: UInt32 = 0, message: String = "", details: [UInt8] = [], detour: Detour = .noDetour, leaderNodeID: NodeID = 0, logMilliseconds: Int64 = 0, hasCounted: Bool = false) {
         self.response = response
         self.code = code
         self.message = message
         self.details = details
+        self.detour = detour
+        self.leaderNodeID = leaderNodeID
+        self.logMilliseconds = logMilliseconds
+        self.hasCounted = hasCounted
     }
 }
 
@@ -250,11 +531,19 @@ extension ForwardedAnswer: ProtobufMessage {
             response: FieldReader.bytes(raw.pointee.response),
             code: raw.pointee.code,
             message: try FieldReader.text(raw.pointee.message, "raftoral.ForwardedAnswer.message"),
-            details: FieldReader.bytes(raw.pointee.details))
+            details: FieldReader.bytes(raw.pointee.details),
+            detour: Detour(rawValue: Int32(truncatingIfNeeded: raw.pointee.detour.rawValue)),
+            leaderNodeID: try FieldReader.identifier(raw.pointee.leader_node_id, "raftoral.ForwardedAnswer.leader_node_id"),
+            logMilliseconds: raw.pointee.log_milliseconds,
+            hasCounted: raw.pointee.has_counted != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.hasCounted { writer.varint(8, self.hasCounted ? 1 : 0) }
+        if self.logMilliseconds != 0 { writer.varint(7, UInt64(truncatingIfNeeded: self.logMilliseconds)) }
+        if self.leaderNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.leaderNodeID.rawValue)) }
+        if self.detour.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.detour.rawValue)) }
         if !self.details.isEmpty { writer.bytes(4, self.details) }
         if !self.message.isEmpty { writer.text(3, self.message) }
         if self.code != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.code)) }
@@ -5067,6 +5356,8 @@ public enum RaftServicePath {
     public static let handshake = "/raftoral.RaftService/Handshake"
     public static let reportInstances = "/raftoral.RaftService/ReportInstances"
     public static let forward = "/raftoral.RaftService/Forward"
+    public static let probeGroup = "/raftoral.RaftService/ProbeGroup"
+    public static let findTask = "/raftoral.RaftService/FindTask"
     public static let runNexusTask = "/raftoral.RaftService/RunNexusTask"
 }
 
@@ -5108,6 +5399,16 @@ extension InstanceReport: MethodRequest {
 extension ForwardedCall: MethodRequest {
     package typealias Answer = ForwardedAnswer
     package static var methodPath: String { RaftServicePath.forward }
+}
+
+extension ProbeGroupRequest: MethodRequest {
+    package typealias Answer = ProbeGroupResponse
+    package static var methodPath: String { RaftServicePath.probeGroup }
+}
+
+extension FindTaskRequest: MethodRequest {
+    package typealias Answer = FindTaskResponse
+    package static var methodPath: String { RaftServicePath.findTask }
 }
 
 extension RunNexusTaskRequest: MethodRequest {

@@ -18,6 +18,11 @@ PROTOBUF_C__BEGIN_DECLS
 typedef struct Raftoral__RunNexusTaskRequest Raftoral__RunNexusTaskRequest;
 typedef struct Raftoral__RunNexusTaskResponse Raftoral__RunNexusTaskResponse;
 typedef struct Raftoral__ForwardedCall Raftoral__ForwardedCall;
+typedef struct Raftoral__CallRouting Raftoral__CallRouting;
+typedef struct Raftoral__ProbeGroupRequest Raftoral__ProbeGroupRequest;
+typedef struct Raftoral__ProbeGroupResponse Raftoral__ProbeGroupResponse;
+typedef struct Raftoral__FindTaskRequest Raftoral__FindTaskRequest;
+typedef struct Raftoral__FindTaskResponse Raftoral__FindTaskResponse;
 typedef struct Raftoral__ForwardedAnswer Raftoral__ForwardedAnswer;
 typedef struct Raftoral__NodeInstance Raftoral__NodeInstance;
 typedef struct Raftoral__GroupPosition Raftoral__GroupPosition;
@@ -136,6 +141,25 @@ typedef struct Raftoral__EndBackupResponse Raftoral__EndBackupResponse;
 
 /* --- enums --- */
 
+/*
+ * Why a node has not served a call. In all these cases it is safe to repeat the call.
+ */
+typedef enum _Raftoral__Detour {
+  RAFTORAL__DETOUR__NO_DETOUR = 0,
+  /*
+   * this node does not serve the group, or does not lead it
+   */
+  RAFTORAL__DETOUR__OTHER_NODE = 1,
+  /*
+   * the namespace is frozen, or the group does not own it
+   */
+  RAFTORAL__DETOUR__OTHER_GROUP = 2,
+  /*
+   * the group knows no such namespace, and only group 1 can say that there is none
+   */
+  RAFTORAL__DETOUR__UNKNOWN_NAME = 3
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__DETOUR)
+} Raftoral__Detour;
 typedef enum _Raftoral__HandshakeVerdict {
   RAFTORAL__HANDSHAKE_VERDICT__ADMITTED = 0,
   /*
@@ -265,10 +289,113 @@ struct  Raftoral__ForwardedCall
    * counts from 1 how often it has been passed on; 0 from nodes of 0.2.0
    */
   uint32_t copy;
+  /*
+   * absent: the call is for the leader of a cluster with one group
+   */
+  Raftoral__CallRouting *routing;
 };
 #define RAFTORAL__FORWARDED_CALL__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__forwarded_call__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, {0,NULL}, (char *)protobuf_c_empty_string, 0, NULL }
+
+
+/*
+ * What a call needs on its way to a workflow group, from protocol level 8 on.
+ */
+struct  Raftoral__CallRouting
+{
+  ProtobufCMessage base;
+  uint64_t group_id;
+  char *cluster_id;
+  /*
+   * the sender has chosen the group, whichever namespace the request names
+   */
+  protobuf_c_boolean is_for_group;
+  protobuf_c_boolean is_for_leader;
+  /*
+   * The namespace that the group must own, by name or by its number plus 1.
+   */
+  char *namespace_;
+  uint64_t namespace_ordinal;
+  /*
+   * The newest time in the log of the sending group, which the receiver reaches first. 0: the sender is no group.
+   */
+  int64_t log_milliseconds;
+  protobuf_c_boolean needs_admission;
+  /*
+   * it has not counted for its namespace's quota yet
+   */
+  protobuf_c_boolean needs_quota;
+  /*
+   * temporal.api.common.v1.Principal
+   */
+  ProtobufCBinaryData principal;
+  /*
+   * the caller has the method's role only for its namespace
+   */
+  protobuf_c_boolean lacks_cluster_role;
+  char *traceparent;
+  char *tracestate;
+  char *supported_features;
+  char *client_name;
+};
+#define RAFTORAL__CALL_ROUTING__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__call_routing__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, {0,NULL}, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Raftoral__ProbeGroupRequest
+{
+  ProtobufCMessage base;
+};
+#define RAFTORAL__PROBE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__probe_group_request__descriptor) \
+     }
+
+
+struct  Raftoral__ProbeGroupResponse
+{
+  ProtobufCMessage base;
+  char *cluster_id;
+  /*
+   * the workflow group that the node is ready to serve; 0: none
+   */
+  uint64_t group_id;
+  uint64_t leader_node_id;
+};
+#define RAFTORAL__PROBE_GROUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__probe_group_response__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Raftoral__FindTaskRequest
+{
+  ProtobufCMessage base;
+  /*
+   * the path of a worker's report
+   */
+  char *method;
+  /*
+   * the report, which names no namespace
+   */
+  ProtobufCBinaryData request;
+};
+#define RAFTORAL__FIND_TASK_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__find_task_request__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL} }
+
+
+struct  Raftoral__FindTaskResponse
+{
+  ProtobufCMessage base;
+  /*
+   * empty: the group does not have the task
+   */
+  char *namespace_;
+};
+#define RAFTORAL__FIND_TASK_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__find_task_response__descriptor) \
+    , (char *)protobuf_c_empty_string }
 
 
 struct  Raftoral__ForwardedAnswer
@@ -284,10 +411,26 @@ struct  Raftoral__ForwardedAnswer
    * google.protobuf.Any
    */
   ProtobufCBinaryData details;
+  /*
+   * Only for calls with `routing`.
+   */
+  Raftoral__Detour detour;
+  /*
+   * of the group that was asked; 0: not known
+   */
+  uint64_t leader_node_id;
+  /*
+   * the newest time in the group's log, if the call had one
+   */
+  int64_t log_milliseconds;
+  /*
+   * the call has counted for its namespace's quota
+   */
+  protobuf_c_boolean has_counted;
 };
 #define RAFTORAL__FORWARDED_ANSWER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__forwarded_answer__descriptor) \
-    , {0,NULL}, 0, (char *)protobuf_c_empty_string, {0,NULL} }
+    , {0,NULL}, 0, (char *)protobuf_c_empty_string, {0,NULL}, RAFTORAL__DETOUR__NO_DETOUR, 0, 0, 0 }
 
 
 /*
@@ -2722,6 +2865,101 @@ Raftoral__ForwardedCall *
 void   raftoral__forwarded_call__free_unpacked
                      (Raftoral__ForwardedCall *message,
                       ProtobufCAllocator *allocator);
+/* Raftoral__CallRouting methods */
+void   raftoral__call_routing__init
+                     (Raftoral__CallRouting         *message);
+size_t raftoral__call_routing__get_packed_size
+                     (const Raftoral__CallRouting   *message);
+size_t raftoral__call_routing__pack
+                     (const Raftoral__CallRouting   *message,
+                      uint8_t             *out);
+size_t raftoral__call_routing__pack_to_buffer
+                     (const Raftoral__CallRouting   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__CallRouting *
+       raftoral__call_routing__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__call_routing__free_unpacked
+                     (Raftoral__CallRouting *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ProbeGroupRequest methods */
+void   raftoral__probe_group_request__init
+                     (Raftoral__ProbeGroupRequest         *message);
+size_t raftoral__probe_group_request__get_packed_size
+                     (const Raftoral__ProbeGroupRequest   *message);
+size_t raftoral__probe_group_request__pack
+                     (const Raftoral__ProbeGroupRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__probe_group_request__pack_to_buffer
+                     (const Raftoral__ProbeGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ProbeGroupRequest *
+       raftoral__probe_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__probe_group_request__free_unpacked
+                     (Raftoral__ProbeGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__ProbeGroupResponse methods */
+void   raftoral__probe_group_response__init
+                     (Raftoral__ProbeGroupResponse         *message);
+size_t raftoral__probe_group_response__get_packed_size
+                     (const Raftoral__ProbeGroupResponse   *message);
+size_t raftoral__probe_group_response__pack
+                     (const Raftoral__ProbeGroupResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__probe_group_response__pack_to_buffer
+                     (const Raftoral__ProbeGroupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__ProbeGroupResponse *
+       raftoral__probe_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__probe_group_response__free_unpacked
+                     (Raftoral__ProbeGroupResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FindTaskRequest methods */
+void   raftoral__find_task_request__init
+                     (Raftoral__FindTaskRequest         *message);
+size_t raftoral__find_task_request__get_packed_size
+                     (const Raftoral__FindTaskRequest   *message);
+size_t raftoral__find_task_request__pack
+                     (const Raftoral__FindTaskRequest   *message,
+                      uint8_t             *out);
+size_t raftoral__find_task_request__pack_to_buffer
+                     (const Raftoral__FindTaskRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FindTaskRequest *
+       raftoral__find_task_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__find_task_request__free_unpacked
+                     (Raftoral__FindTaskRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__FindTaskResponse methods */
+void   raftoral__find_task_response__init
+                     (Raftoral__FindTaskResponse         *message);
+size_t raftoral__find_task_response__get_packed_size
+                     (const Raftoral__FindTaskResponse   *message);
+size_t raftoral__find_task_response__pack
+                     (const Raftoral__FindTaskResponse   *message,
+                      uint8_t             *out);
+size_t raftoral__find_task_response__pack_to_buffer
+                     (const Raftoral__FindTaskResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__FindTaskResponse *
+       raftoral__find_task_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__find_task_response__free_unpacked
+                     (Raftoral__FindTaskResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Raftoral__ForwardedAnswer methods */
 void   raftoral__forwarded_answer__init
                      (Raftoral__ForwardedAnswer         *message);
@@ -4803,6 +5041,21 @@ typedef void (*Raftoral__RunNexusTaskResponse_Closure)
 typedef void (*Raftoral__ForwardedCall_Closure)
                  (const Raftoral__ForwardedCall *message,
                   void *closure_data);
+typedef void (*Raftoral__CallRouting_Closure)
+                 (const Raftoral__CallRouting *message,
+                  void *closure_data);
+typedef void (*Raftoral__ProbeGroupRequest_Closure)
+                 (const Raftoral__ProbeGroupRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__ProbeGroupResponse_Closure)
+                 (const Raftoral__ProbeGroupResponse *message,
+                  void *closure_data);
+typedef void (*Raftoral__FindTaskRequest_Closure)
+                 (const Raftoral__FindTaskRequest *message,
+                  void *closure_data);
+typedef void (*Raftoral__FindTaskResponse_Closure)
+                 (const Raftoral__FindTaskResponse *message,
+                  void *closure_data);
 typedef void (*Raftoral__ForwardedAnswer_Closure)
                  (const Raftoral__ForwardedAnswer *message,
                   void *closure_data);
@@ -5188,6 +5441,14 @@ struct Raftoral__RaftService_Service
                   const Raftoral__ForwardedCall *input,
                   Raftoral__ForwardedAnswer_Closure closure,
                   void *closure_data);
+  void (*probe_group)(Raftoral__RaftService_Service *service,
+                      const Raftoral__ProbeGroupRequest *input,
+                      Raftoral__ProbeGroupResponse_Closure closure,
+                      void *closure_data);
+  void (*find_task)(Raftoral__RaftService_Service *service,
+                    const Raftoral__FindTaskRequest *input,
+                    Raftoral__FindTaskResponse_Closure closure,
+                    void *closure_data);
   void (*run_nexus_task)(Raftoral__RaftService_Service *service,
                          const Raftoral__RunNexusTaskRequest *input,
                          Raftoral__RunNexusTaskResponse_Closure closure,
@@ -5209,6 +5470,8 @@ void raftoral__raft_service__init (Raftoral__RaftService_Service *service,
       function_prefix__ ## handshake,\
       function_prefix__ ## report_instances,\
       function_prefix__ ## forward,\
+      function_prefix__ ## probe_group,\
+      function_prefix__ ## find_task,\
       function_prefix__ ## run_nexus_task  }
 void raftoral__raft_service__send_message(ProtobufCService *service,
                                           const Raftoral__RaftMessage *input,
@@ -5246,6 +5509,14 @@ void raftoral__raft_service__forward(ProtobufCService *service,
                                      const Raftoral__ForwardedCall *input,
                                      Raftoral__ForwardedAnswer_Closure closure,
                                      void *closure_data);
+void raftoral__raft_service__probe_group(ProtobufCService *service,
+                                         const Raftoral__ProbeGroupRequest *input,
+                                         Raftoral__ProbeGroupResponse_Closure closure,
+                                         void *closure_data);
+void raftoral__raft_service__find_task(ProtobufCService *service,
+                                       const Raftoral__FindTaskRequest *input,
+                                       Raftoral__FindTaskResponse_Closure closure,
+                                       void *closure_data);
 void raftoral__raft_service__run_nexus_task(ProtobufCService *service,
                                             const Raftoral__RunNexusTaskRequest *input,
                                             Raftoral__RunNexusTaskResponse_Closure closure,
@@ -5568,6 +5839,7 @@ void raftoral__cluster_service__stop_cluster(ProtobufCService *service,
 
 /* --- descriptors --- */
 
+extern const ProtobufCEnumDescriptor    raftoral__detour__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__handshake_verdict__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__raft_role__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__checkpoint_kind__descriptor;
@@ -5579,6 +5851,11 @@ extern const ProtobufCEnumDescriptor    raftoral__id_conflict__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__run_nexus_task_request__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__run_nexus_task_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_call__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__call_routing__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__probe_group_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__probe_group_response__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__find_task_request__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__find_task_response__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__forwarded_answer__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__node_instance__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__group_position__descriptor;

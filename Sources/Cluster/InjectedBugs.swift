@@ -108,4 +108,28 @@ public struct NodeInjectedBugs: OptionSet, Sendable, Hashable {
     public static let renewsLate = NodeInjectedBugs(rawValue: 1 << 61)
     /// A planned switch stops only the node that was asked, until it restarts (`NO_STOP_ENTRY`).
     public static let stopsOnlyOneNode = NodeInjectedBugs(rawValue: 1 << 62)
+    /// The old group drops what moves although the split is aborted (`NO_DROP_AFTER_COMMIT`).
+    public static let dropsWithoutCommit = NodeInjectedBugs(rawValue: 1 << 25)
+    /// A new node founds its group from a state that is later than the split (`NO_IMAGE_CHECK`).
+    public static let foundsFromLateState = NodeInjectedBugs(rawValue: 1 << 26)
+    /// `split` and `end_split` take effect whichever plan they name (`NO_PLAN_ID`).
+    public static let ignoresPlanIDs = NodeInjectedBugs(rawValue: 1 << 27)
+    /// Only the leader that proposed `split` ends it after an abort (`NO_RECONCILE`).
+    public static let endsOnlyOwnAborts = NodeInjectedBugs(rawValue: 1 << 28)
+    /// A founder asks for the commit before its group has committed an entry (`NO_MAJORITY_COPY`).
+    public static let commitsWithOneCopy = NodeInjectedBugs(rawValue: 1 << 32)
+    /// A new group's leader ends the split before group 0 has decided it (`NO_SERVE_AFTER_COMMIT`).
+    public static let servesBeforeCommit = NodeInjectedBugs(rawValue: 1 << 33)
+    /// The old group applies commands and deadlines of a frozen namespace (`NO_FREEZE`).
+    public static let actsWhileFrozen = NodeInjectedBugs(rawValue: 1 << 35)
+    /// A read does not check after its read index that the group still owns the namespace (`NO_READ_CHECK`).
+    public static let readsMovedRuns = NodeInjectedBugs(rawValue: 1 << 47)
+    /// The old leader waits for ever for a new group that cannot form (`NO_TIMEOUT`).
+    public static let neverAbortsSplits = NodeInjectedBugs(rawValue: 1 << 50)
+    /// A group acts on another group's request before it has reached its time (`NO_RECEIVE_STAMP`).
+    public static let skipsTimeOfRequests = NodeInjectedBugs(rawValue: 1 << 51)
+    /// A group acts on another group's answer before it has reached its time (`NO_ANSWER_STAMP`).
+    public static let skipsTimeOfAnswers = NodeInjectedBugs(rawValue: 1 << 54)
+    /// A completion for another group counts as delivered when no answer has come (`NO_RETRY_MOVED`).
+    public static let dropsUnansweredCompletions = NodeInjectedBugs(rawValue: 1 << 55)
 }

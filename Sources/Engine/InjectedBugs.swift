@@ -31,6 +31,12 @@ public struct EngineInjectedBugs: Sendable {
     public var checksQuotaFirst = false
     /// Deleted runs still count for the stored bytes of their namespace.
     public var keepsDeletedBytes = false
+    /// The old group drops what moves although the split is aborted.
+    public var dropsWithoutCommit = false
+    /// `split` and `end_split` take effect whichever plan they name.
+    public var ignoresPlanIDs = false
+    /// The old group applies commands and deadlines of a frozen namespace.
+    public var actsWhileFrozen = false
 
     public init() {}
 }

@@ -23,6 +23,13 @@ public struct NodeConfiguration: Sendable {
     public var bootstrapExpect: Int?
     /// The node has all data and serves clients, but never votes or leads.
     public var isNonVoter = false
+    /// Names what fails together, such as a rack. Voters and leaders are spread over zones. Nil: the host of the node's address.
+    public var zone: String?
+    /// The node joins without a workflow group, and forwards all calls until a new group takes it. Only joining reads this, and a
+    /// node that replaces a member takes that member's group.
+    public var isSpare = false
+    /// The workflow group to join. Nil: that of the member which the node replaces, or else group 1. Only joining reads this.
+    public var group: GroupID?
     /// Called on the loop before an empty node agrees to found a cluster. A text says why it must wait.
     package var obstacleToFounding: (@Sendable () async -> String?)?
     /// The nodes to ask when joining.

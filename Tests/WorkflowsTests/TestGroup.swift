@@ -1,5 +1,6 @@
 import Logging
 import RaftoralBase
+import RaftoralMessages
 import RaftoralRaft
 import RaftoralReactor
 import RaftoralRouter
@@ -21,6 +22,7 @@ final class TestGroup: Group {
     let work: ShuffledWork
     let disk = MemoryDisk()
     let node: NodeContext
+    var membership = MembershipState()
     var isLeader = true
     var term: Term = 1
     /// Called after each entry.

@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralStorage
 import RaftoralTelemetry
 
@@ -25,7 +26,9 @@ package protocol Group: AnyObject {
     /// Of this node's proposals that are not applied yet.
     var proposalCount: Int { get }
 
-    /// The members of the cluster, in order.
+    /// This node's copy of group 0.
+    var membership: MembershipState { get }
+    /// The members that serve this group, in order.
     var members: [NodeID] { get }
     /// This node was removed from the cluster.
     var isRemoved: Bool { get }

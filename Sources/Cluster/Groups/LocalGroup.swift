@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralMessages
 import RaftoralRouter
 import RaftoralStorage
 
@@ -41,7 +42,8 @@ final class LocalGroup: Group, RoutedGroup {
     var attempts: AttemptGate? { fence?.attempts }
     var diskProblem: String? { disk.problem(node.clock.now) }
     var proposalCount: Int { raft.proposals.count + deferred.count }
-    var members: [NodeID] { peers.membership.state.members.map(\.nodeID) }
+    var membership: MembershipState { peers.membership.state }
+    var members: [NodeID] { membership.members(of: id).map(\.nodeID) }
     var isRemoved: Bool { peers.membership.isRemoved(node.id) }
     var isRunning: Bool { node.phase == .running }
 

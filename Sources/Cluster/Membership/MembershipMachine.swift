@@ -1,4 +1,5 @@
 import RaftoralBase
+import RaftoralClusterClient
 import RaftoralMessages
 import RaftoralStorage
 
@@ -26,13 +27,19 @@ final class MembershipMachine: StateMachine {
     static let successorLevel: UInt32 = 8
 
     private(set) var state: MembershipState {
-        didSet { addresses = FlatMap() }
+        didSet { (addresses, namespaces, isUndivided) = (FlatMap(), nil, state.isUndivided) }
     }
+    /// As that of the state, for paths that every call or message takes.
+    private(set) var isUndivided = true
+    private var namespaces: NamespaceMap?
     /// Addresses of members as they were asked for, read from their texts: every message to a peer asks.
     private var addresses = FlatMap<NodeID, HostPort>()
     var injectedBugs: NodeInjectedBugs = []
 
-    init(_ state: MembershipState = MembershipState()) { self.state = state }
+    init(_ state: MembershipState = MembershipState()) {
+        self.state = state
+        isUndivided = state.isUndivided
+    }
 
     init(clusterID: String, firstNode: NodeID, address: String, groups: [GroupID]) {
         state = MembershipState(
@@ -145,6 +152,17 @@ final class MembershipMachine: StateMachine {
     }
 
     func isRemoved(_ node: NodeID) -> Bool { state.removedNodeIDs.contains(node) }
+
+    func group(ofNamespace name: String) -> GroupID { namespaceMap.group(ofNamespace: name) }
+
+    func group(ofNamespace number: UInt32) -> GroupID { namespaceMap.group(ofNamespace: number) }
+
+    private var namespaceMap: NamespaceMap {
+        if let namespaces { return namespaces }
+        let map = NamespaceMap(state.claims)
+        namespaces = map
+        return map
+    }
 
     // MARK: - Storing
 

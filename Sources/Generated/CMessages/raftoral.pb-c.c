@@ -13093,7 +13093,7 @@ const ProtobufCMessageDescriptor raftoral__upgrade_response__descriptor =
   (ProtobufCMessageInit) raftoral__upgrade_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__join_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__join_request__field_descriptors[11] =
 {
   {
     "address",
@@ -13167,19 +13167,84 @@ static const ProtobufCFieldDescriptor raftoral__join_request__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "zone",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__JoinRequest, zone),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_spare",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__JoinRequest, is_spare),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__JoinRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "refounds_group",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__JoinRequest, refounds_group),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origin",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__JoinRequest, origin),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__join_request__field_indices_by_name[] = {
   0,   /* field[0] = address */
+  8,   /* field[8] = group_id */
   3,   /* field[3] = highest_known_node_id */
   5,   /* field[5] = is_non_voter */
+  7,   /* field[7] = is_spare */
   1,   /* field[1] = node_id */
+  10,   /* field[10] = origin */
   4,   /* field[4] = protocol_level */
+  9,   /* field[9] = refounds_group */
   2,   /* field[2] = request_id */
+  6,   /* field[6] = zone */
 };
 static const ProtobufCIntRange raftoral__join_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raftoral__join_request__descriptor =
 {
@@ -13189,14 +13254,14 @@ const ProtobufCMessageDescriptor raftoral__join_request__descriptor =
   "Raftoral__JoinRequest",
   "raftoral",
   sizeof(Raftoral__JoinRequest),
-  6,
+  11,
   raftoral__join_request__field_descriptors,
   raftoral__join_request__field_indices_by_name,
   1,  raftoral__join_request__number_ranges,
   (ProtobufCMessageInit) raftoral__join_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__cluster_member__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__cluster_member__field_descriptors[10] =
 {
   {
     "node_id",
@@ -13270,12 +13335,64 @@ static const ProtobufCFieldDescriptor raftoral__cluster_member__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "given_zone",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterMember, given_zone),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_spare",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterMember, is_spare),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "other_group_id",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterMember, other_group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "planned_group_id",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterMember, planned_group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__cluster_member__field_indices_by_name[] = {
   1,   /* field[1] = address */
   3,   /* field[3] = disk_problem */
+  6,   /* field[6] = given_zone */
   4,   /* field[4] = is_non_voter */
+  7,   /* field[7] = is_spare */
   0,   /* field[0] = node_id */
+  8,   /* field[8] = other_group_id */
+  9,   /* field[9] = planned_group_id */
   2,   /* field[2] = protocol_level */
   5,   /* field[5] = successor_node_id */
 };
@@ -13283,7 +13400,7 @@ static const ProtobufCIntRange raftoral__cluster_member__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 12, 3 },
-  { 0, 6 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raftoral__cluster_member__descriptor =
 {
@@ -13293,7 +13410,7 @@ const ProtobufCMessageDescriptor raftoral__cluster_member__descriptor =
   "Raftoral__ClusterMember",
   "raftoral",
   sizeof(Raftoral__ClusterMember),
-  6,
+  10,
   raftoral__cluster_member__field_descriptors,
   raftoral__cluster_member__field_indices_by_name,
   2,  raftoral__cluster_member__number_ranges,
@@ -13377,9 +13494,29 @@ const ProtobufCMessageDescriptor raftoral__join_response__descriptor =
   (ProtobufCMessageInit) raftoral__join_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define raftoral__cluster_status_request__field_descriptors NULL
-#define raftoral__cluster_status_request__field_indices_by_name NULL
-#define raftoral__cluster_status_request__number_ranges NULL
+static const ProtobufCFieldDescriptor raftoral__cluster_status_request__field_descriptors[1] =
+{
+  {
+    "all_groups",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__ClusterStatusRequest, all_groups),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__cluster_status_request__field_indices_by_name[] = {
+  0,   /* field[0] = all_groups */
+};
+static const ProtobufCIntRange raftoral__cluster_status_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor raftoral__cluster_status_request__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -13388,10 +13525,10 @@ const ProtobufCMessageDescriptor raftoral__cluster_status_request__descriptor =
   "Raftoral__ClusterStatusRequest",
   "raftoral",
   sizeof(Raftoral__ClusterStatusRequest),
-  0,
+  1,
   raftoral__cluster_status_request__field_descriptors,
   raftoral__cluster_status_request__field_indices_by_name,
-  0,  raftoral__cluster_status_request__number_ranges,
+  1,  raftoral__cluster_status_request__number_ranges,
   (ProtobufCMessageInit) raftoral__cluster_status_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

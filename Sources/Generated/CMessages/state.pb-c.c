@@ -187,6 +187,366 @@ void   raftoral__state__directory_set_address__free_unpacked
   assert(message->base.descriptor == &raftoral__state__directory_set_address__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__state__directory_add_group__init
+                     (Raftoral__State__DirectoryAddGroup         *message)
+{
+  static const Raftoral__State__DirectoryAddGroup init_value = RAFTORAL__STATE__DIRECTORY_ADD_GROUP__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__directory_add_group__get_packed_size
+                     (const Raftoral__State__DirectoryAddGroup *message)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_add_group__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__directory_add_group__pack
+                     (const Raftoral__State__DirectoryAddGroup *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_add_group__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__directory_add_group__pack_to_buffer
+                     (const Raftoral__State__DirectoryAddGroup *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_add_group__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__DirectoryAddGroup *
+       raftoral__state__directory_add_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__DirectoryAddGroup *)
+     protobuf_c_message_unpack (&raftoral__state__directory_add_group__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__directory_add_group__free_unpacked
+                     (Raftoral__State__DirectoryAddGroup *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__directory_add_group__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__state__directory_plan_split__init
+                     (Raftoral__State__DirectoryPlanSplit         *message)
+{
+  static const Raftoral__State__DirectoryPlanSplit init_value = RAFTORAL__STATE__DIRECTORY_PLAN_SPLIT__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__directory_plan_split__get_packed_size
+                     (const Raftoral__State__DirectoryPlanSplit *message)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_plan_split__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__directory_plan_split__pack
+                     (const Raftoral__State__DirectoryPlanSplit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_plan_split__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__directory_plan_split__pack_to_buffer
+                     (const Raftoral__State__DirectoryPlanSplit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_plan_split__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__DirectoryPlanSplit *
+       raftoral__state__directory_plan_split__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__DirectoryPlanSplit *)
+     protobuf_c_message_unpack (&raftoral__state__directory_plan_split__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__directory_plan_split__free_unpacked
+                     (Raftoral__State__DirectoryPlanSplit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__directory_plan_split__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__state__directory_decide_split__init
+                     (Raftoral__State__DirectoryDecideSplit         *message)
+{
+  static const Raftoral__State__DirectoryDecideSplit init_value = RAFTORAL__STATE__DIRECTORY_DECIDE_SPLIT__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__directory_decide_split__get_packed_size
+                     (const Raftoral__State__DirectoryDecideSplit *message)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_decide_split__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__directory_decide_split__pack
+                     (const Raftoral__State__DirectoryDecideSplit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_decide_split__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__directory_decide_split__pack_to_buffer
+                     (const Raftoral__State__DirectoryDecideSplit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_decide_split__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__DirectoryDecideSplit *
+       raftoral__state__directory_decide_split__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__DirectoryDecideSplit *)
+     protobuf_c_message_unpack (&raftoral__state__directory_decide_split__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__directory_decide_split__free_unpacked
+                     (Raftoral__State__DirectoryDecideSplit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__directory_decide_split__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__state__directory_settle_split__init
+                     (Raftoral__State__DirectorySettleSplit         *message)
+{
+  static const Raftoral__State__DirectorySettleSplit init_value = RAFTORAL__STATE__DIRECTORY_SETTLE_SPLIT__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__directory_settle_split__get_packed_size
+                     (const Raftoral__State__DirectorySettleSplit *message)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_settle_split__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__directory_settle_split__pack
+                     (const Raftoral__State__DirectorySettleSplit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_settle_split__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__directory_settle_split__pack_to_buffer
+                     (const Raftoral__State__DirectorySettleSplit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_settle_split__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__DirectorySettleSplit *
+       raftoral__state__directory_settle_split__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__DirectorySettleSplit *)
+     protobuf_c_message_unpack (&raftoral__state__directory_settle_split__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__directory_settle_split__free_unpacked
+                     (Raftoral__State__DirectorySettleSplit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__directory_settle_split__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__state__directory_publish_namespaces__init
+                     (Raftoral__State__DirectoryPublishNamespaces         *message)
+{
+  static const Raftoral__State__DirectoryPublishNamespaces init_value = RAFTORAL__STATE__DIRECTORY_PUBLISH_NAMESPACES__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__directory_publish_namespaces__get_packed_size
+                     (const Raftoral__State__DirectoryPublishNamespaces *message)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_publish_namespaces__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__directory_publish_namespaces__pack
+                     (const Raftoral__State__DirectoryPublishNamespaces *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_publish_namespaces__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__directory_publish_namespaces__pack_to_buffer
+                     (const Raftoral__State__DirectoryPublishNamespaces *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_publish_namespaces__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__DirectoryPublishNamespaces *
+       raftoral__state__directory_publish_namespaces__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__DirectoryPublishNamespaces *)
+     protobuf_c_message_unpack (&raftoral__state__directory_publish_namespaces__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__directory_publish_namespaces__free_unpacked
+                     (Raftoral__State__DirectoryPublishNamespaces *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__directory_publish_namespaces__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__state__directory_refound_group__init
+                     (Raftoral__State__DirectoryRefoundGroup         *message)
+{
+  static const Raftoral__State__DirectoryRefoundGroup init_value = RAFTORAL__STATE__DIRECTORY_REFOUND_GROUP__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__directory_refound_group__get_packed_size
+                     (const Raftoral__State__DirectoryRefoundGroup *message)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__directory_refound_group__pack
+                     (const Raftoral__State__DirectoryRefoundGroup *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__directory_refound_group__pack_to_buffer
+                     (const Raftoral__State__DirectoryRefoundGroup *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__DirectoryRefoundGroup *
+       raftoral__state__directory_refound_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__DirectoryRefoundGroup *)
+     protobuf_c_message_unpack (&raftoral__state__directory_refound_group__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__directory_refound_group__free_unpacked
+                     (Raftoral__State__DirectoryRefoundGroup *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__directory_refound_group__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__state__group_record__init
+                     (Raftoral__State__GroupRecord         *message)
+{
+  static const Raftoral__State__GroupRecord init_value = RAFTORAL__STATE__GROUP_RECORD__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__group_record__get_packed_size
+                     (const Raftoral__State__GroupRecord *message)
+{
+  assert(message->base.descriptor == &raftoral__state__group_record__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__group_record__pack
+                     (const Raftoral__State__GroupRecord *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__group_record__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__group_record__pack_to_buffer
+                     (const Raftoral__State__GroupRecord *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__group_record__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__GroupRecord *
+       raftoral__state__group_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__GroupRecord *)
+     protobuf_c_message_unpack (&raftoral__state__group_record__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__group_record__free_unpacked
+                     (Raftoral__State__GroupRecord *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__group_record__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__state__namespace_claims__init
+                     (Raftoral__State__NamespaceClaims         *message)
+{
+  static const Raftoral__State__NamespaceClaims init_value = RAFTORAL__STATE__NAMESPACE_CLAIMS__INIT;
+  *message = init_value;
+}
+size_t raftoral__state__namespace_claims__get_packed_size
+                     (const Raftoral__State__NamespaceClaims *message)
+{
+  assert(message->base.descriptor == &raftoral__state__namespace_claims__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__state__namespace_claims__pack
+                     (const Raftoral__State__NamespaceClaims *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__state__namespace_claims__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__state__namespace_claims__pack_to_buffer
+                     (const Raftoral__State__NamespaceClaims *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__state__namespace_claims__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__State__NamespaceClaims *
+       raftoral__state__namespace_claims__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__State__NamespaceClaims *)
+     protobuf_c_message_unpack (&raftoral__state__namespace_claims__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__state__namespace_claims__free_unpacked
+                     (Raftoral__State__NamespaceClaims *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__state__namespace_claims__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__state__directory_member__init
                      (Raftoral__State__DirectoryMember         *message)
 {
@@ -277,7 +637,7 @@ void   raftoral__state__directory_state__free_unpacked
   assert(message->base.descriptor == &raftoral__state__directory_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_descriptors[9] =
 {
   {
     "add",
@@ -315,16 +675,94 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_command__field_
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "add_group",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryCommand, command_case),
+    offsetof(Raftoral__State__DirectoryCommand, add_group),
+    &raftoral__state__directory_add_group__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "plan_split",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryCommand, command_case),
+    offsetof(Raftoral__State__DirectoryCommand, plan_split),
+    &raftoral__state__directory_plan_split__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "decide_split",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryCommand, command_case),
+    offsetof(Raftoral__State__DirectoryCommand, decide_split),
+    &raftoral__state__directory_decide_split__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "settle_split",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryCommand, command_case),
+    offsetof(Raftoral__State__DirectoryCommand, settle_split),
+    &raftoral__state__directory_settle_split__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "publish_namespaces",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryCommand, command_case),
+    offsetof(Raftoral__State__DirectoryCommand, publish_namespaces),
+    &raftoral__state__directory_publish_namespaces__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "refound_group",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryCommand, command_case),
+    offsetof(Raftoral__State__DirectoryCommand, refound_group),
+    &raftoral__state__directory_refound_group__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_command__field_indices_by_name[] = {
   0,   /* field[0] = add */
+  3,   /* field[3] = add_group */
+  5,   /* field[5] = decide_split */
+  4,   /* field[4] = plan_split */
+  7,   /* field[7] = publish_namespaces */
+  8,   /* field[8] = refound_group */
   1,   /* field[1] = remove */
   2,   /* field[2] = set_address */
+  6,   /* field[6] = settle_split */
 };
 static const ProtobufCIntRange raftoral__state__directory_command__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_command__descriptor =
 {
@@ -334,14 +772,14 @@ const ProtobufCMessageDescriptor raftoral__state__directory_command__descriptor 
   "Raftoral__State__DirectoryCommand",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryCommand),
-  3,
+  9,
   raftoral__state__directory_command__field_descriptors,
   raftoral__state__directory_command__field_indices_by_name,
   1,  raftoral__state__directory_command__number_ranges,
   (ProtobufCMessageInit) raftoral__state__directory_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_add__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_add__field_descriptors[9] =
 {
   {
     "address",
@@ -415,19 +853,58 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_add__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "zone",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAdd, zone),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_spare",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAdd, is_spare),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAdd, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_add__field_indices_by_name[] = {
   3,   /* field[3] = above_node_id */
   0,   /* field[0] = address */
+  8,   /* field[8] = group_id */
   5,   /* field[5] = is_non_voter */
+  7,   /* field[7] = is_spare */
   1,   /* field[1] = node_id */
   4,   /* field[4] = protocol_level */
   2,   /* field[2] = request_id */
+  6,   /* field[6] = zone */
 };
 static const ProtobufCIntRange raftoral__state__directory_add__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_add__descriptor =
 {
@@ -437,7 +914,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_add__descriptor =
   "Raftoral__State__DirectoryAdd",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryAdd),
-  6,
+  9,
   raftoral__state__directory_add__field_descriptors,
   raftoral__state__directory_add__field_indices_by_name,
   1,  raftoral__state__directory_add__number_ranges,
@@ -482,7 +959,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_remove__descriptor =
   (ProtobufCMessageInit) raftoral__state__directory_remove__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_set_address__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_set_address__field_descriptors[6] =
 {
   {
     "node_id",
@@ -544,6 +1021,18 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_set_address__fi
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "zone",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectorySetAddress, zone),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_set_address__field_indices_by_name[] = {
   1,   /* field[1] = address */
@@ -551,11 +1040,12 @@ static const unsigned raftoral__state__directory_set_address__field_indices_by_n
   0,   /* field[0] = node_id */
   2,   /* field[2] = protocol_level */
   4,   /* field[4] = successor_node_id */
+  5,   /* field[5] = zone */
 };
 static const ProtobufCIntRange raftoral__state__directory_set_address__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_set_address__descriptor =
 {
@@ -565,14 +1055,643 @@ const ProtobufCMessageDescriptor raftoral__state__directory_set_address__descrip
   "Raftoral__State__DirectorySetAddress",
   "raftoral.state",
   sizeof(Raftoral__State__DirectorySetAddress),
-  5,
+  6,
   raftoral__state__directory_set_address__field_descriptors,
   raftoral__state__directory_set_address__field_indices_by_name,
   1,  raftoral__state__directory_set_address__number_ranges,
   (ProtobufCMessageInit) raftoral__state__directory_set_address__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_member__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_add_group__field_descriptors[4] =
+{
+  {
+    "request_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAddGroup, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "founders",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__State__DirectoryAddGroup, n_founders),
+    offsetof(Raftoral__State__DirectoryAddGroup, founders),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "seed",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAddGroup, seed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_milliseconds",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryAddGroup, first_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__directory_add_group__field_indices_by_name[] = {
+  3,   /* field[3] = first_milliseconds */
+  1,   /* field[1] = founders */
+  0,   /* field[0] = request_id */
+  2,   /* field[2] = seed */
+};
+static const ProtobufCIntRange raftoral__state__directory_add_group__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__state__directory_add_group__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.DirectoryAddGroup",
+  "DirectoryAddGroup",
+  "Raftoral__State__DirectoryAddGroup",
+  "raftoral.state",
+  sizeof(Raftoral__State__DirectoryAddGroup),
+  4,
+  raftoral__state__directory_add_group__field_descriptors,
+  raftoral__state__directory_add_group__field_indices_by_name,
+  1,  raftoral__state__directory_add_group__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__directory_add_group__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__directory_plan_split__field_descriptors[4] =
+{
+  {
+    "request_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryPlanSplit, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "source_group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryPlanSplit, source_group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "founders",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__State__DirectoryPlanSplit, n_founders),
+    offsetof(Raftoral__State__DirectoryPlanSplit, founders),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryPlanSplit, n_namespaces),
+    offsetof(Raftoral__State__DirectoryPlanSplit, namespaces),
+    &raftoral__namespace_place__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__directory_plan_split__field_indices_by_name[] = {
+  2,   /* field[2] = founders */
+  3,   /* field[3] = namespaces */
+  0,   /* field[0] = request_id */
+  1,   /* field[1] = source_group_id */
+};
+static const ProtobufCIntRange raftoral__state__directory_plan_split__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__state__directory_plan_split__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.DirectoryPlanSplit",
+  "DirectoryPlanSplit",
+  "Raftoral__State__DirectoryPlanSplit",
+  "raftoral.state",
+  sizeof(Raftoral__State__DirectoryPlanSplit),
+  4,
+  raftoral__state__directory_plan_split__field_descriptors,
+  raftoral__state__directory_plan_split__field_indices_by_name,
+  1,  raftoral__state__directory_plan_split__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__directory_plan_split__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__directory_decide_split__field_descriptors[3] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryDecideSplit, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_committed",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryDecideSplit, is_committed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "abort_reason",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryDecideSplit, abort_reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__directory_decide_split__field_indices_by_name[] = {
+  2,   /* field[2] = abort_reason */
+  0,   /* field[0] = group_id */
+  1,   /* field[1] = is_committed */
+};
+static const ProtobufCIntRange raftoral__state__directory_decide_split__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__state__directory_decide_split__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.DirectoryDecideSplit",
+  "DirectoryDecideSplit",
+  "Raftoral__State__DirectoryDecideSplit",
+  "raftoral.state",
+  sizeof(Raftoral__State__DirectoryDecideSplit),
+  3,
+  raftoral__state__directory_decide_split__field_descriptors,
+  raftoral__state__directory_decide_split__field_indices_by_name,
+  1,  raftoral__state__directory_decide_split__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__directory_decide_split__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__directory_settle_split__field_descriptors[1] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectorySettleSplit, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__directory_settle_split__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+};
+static const ProtobufCIntRange raftoral__state__directory_settle_split__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raftoral__state__directory_settle_split__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.DirectorySettleSplit",
+  "DirectorySettleSplit",
+  "Raftoral__State__DirectorySettleSplit",
+  "raftoral.state",
+  sizeof(Raftoral__State__DirectorySettleSplit),
+  1,
+  raftoral__state__directory_settle_split__field_descriptors,
+  raftoral__state__directory_settle_split__field_indices_by_name,
+  1,  raftoral__state__directory_settle_split__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__directory_settle_split__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__directory_publish_namespaces__field_descriptors[4] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryPublishNamespaces, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "applied_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryPublishNamespaces, applied_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryPublishNamespaces, n_namespaces),
+    offsetof(Raftoral__State__DirectoryPublishNamespaces, namespaces),
+    &raftoral__namespace_place__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "node_id",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryPublishNamespaces, node_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__directory_publish_namespaces__field_indices_by_name[] = {
+  1,   /* field[1] = applied_index */
+  0,   /* field[0] = group_id */
+  2,   /* field[2] = namespaces */
+  3,   /* field[3] = node_id */
+};
+static const ProtobufCIntRange raftoral__state__directory_publish_namespaces__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raftoral__state__directory_publish_namespaces__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.DirectoryPublishNamespaces",
+  "DirectoryPublishNamespaces",
+  "Raftoral__State__DirectoryPublishNamespaces",
+  "raftoral.state",
+  sizeof(Raftoral__State__DirectoryPublishNamespaces),
+  4,
+  raftoral__state__directory_publish_namespaces__field_descriptors,
+  raftoral__state__directory_publish_namespaces__field_indices_by_name,
+  1,  raftoral__state__directory_publish_namespaces__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__directory_publish_namespaces__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__directory_refound_group__field_descriptors[2] =
+{
+  {
+    "member",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryRefoundGroup, member),
+    &raftoral__state__directory_add__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origin",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryRefoundGroup, origin),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__directory_refound_group__field_indices_by_name[] = {
+  0,   /* field[0] = member */
+  1,   /* field[1] = origin */
+};
+static const ProtobufCIntRange raftoral__state__directory_refound_group__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__state__directory_refound_group__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.DirectoryRefoundGroup",
+  "DirectoryRefoundGroup",
+  "Raftoral__State__DirectoryRefoundGroup",
+  "raftoral.state",
+  sizeof(Raftoral__State__DirectoryRefoundGroup),
+  2,
+  raftoral__state__directory_refound_group__field_descriptors,
+  raftoral__state__directory_refound_group__field_indices_by_name,
+  1,  raftoral__state__directory_refound_group__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__directory_refound_group__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__group_record__field_descriptors[12] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "phase",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, phase),
+    &raftoral__group_phase__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "source_group_id",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, source_group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "founders",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__State__GroupRecord, n_founders),
+    offsetof(Raftoral__State__GroupRecord, founders),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__GroupRecord, n_namespaces),
+    offsetof(Raftoral__State__GroupRecord, namespaces),
+    &raftoral__namespace_place__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_settled",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, is_settled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "abort_reason",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, abort_reason),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "seed",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, seed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "first_milliseconds",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_INT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, first_milliseconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "protocol_level",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, protocol_level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origin",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, origin),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "request_id",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__GroupRecord, request_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__group_record__field_indices_by_name[] = {
+  6,   /* field[6] = abort_reason */
+  8,   /* field[8] = first_milliseconds */
+  3,   /* field[3] = founders */
+  0,   /* field[0] = group_id */
+  5,   /* field[5] = is_settled */
+  4,   /* field[4] = namespaces */
+  10,   /* field[10] = origin */
+  1,   /* field[1] = phase */
+  9,   /* field[9] = protocol_level */
+  11,   /* field[11] = request_id */
+  7,   /* field[7] = seed */
+  2,   /* field[2] = source_group_id */
+};
+static const ProtobufCIntRange raftoral__state__group_record__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 12 }
+};
+const ProtobufCMessageDescriptor raftoral__state__group_record__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.GroupRecord",
+  "GroupRecord",
+  "Raftoral__State__GroupRecord",
+  "raftoral.state",
+  sizeof(Raftoral__State__GroupRecord),
+  12,
+  raftoral__state__group_record__field_descriptors,
+  raftoral__state__group_record__field_indices_by_name,
+  1,  raftoral__state__group_record__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__group_record__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__namespace_claims__field_descriptors[3] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__NamespaceClaims, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "applied_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__NamespaceClaims, applied_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__NamespaceClaims, n_namespaces),
+    offsetof(Raftoral__State__NamespaceClaims, namespaces),
+    &raftoral__namespace_place__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__state__namespace_claims__field_indices_by_name[] = {
+  1,   /* field[1] = applied_index */
+  0,   /* field[0] = group_id */
+  2,   /* field[2] = namespaces */
+};
+static const ProtobufCIntRange raftoral__state__namespace_claims__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__state__namespace_claims__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.state.NamespaceClaims",
+  "NamespaceClaims",
+  "Raftoral__State__NamespaceClaims",
+  "raftoral.state",
+  sizeof(Raftoral__State__NamespaceClaims),
+  3,
+  raftoral__state__namespace_claims__field_descriptors,
+  raftoral__state__namespace_claims__field_indices_by_name,
+  1,  raftoral__state__namespace_claims__number_ranges,
+  (ProtobufCMessageInit) raftoral__state__namespace_claims__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__state__directory_member__field_descriptors[9] =
 {
   {
     "node_id",
@@ -646,11 +1765,50 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_member__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "given_zone",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryMember, given_zone),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_spare",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryMember, is_spare),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "other_group_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__State__DirectoryMember, other_group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_member__field_indices_by_name[] = {
   1,   /* field[1] = address */
+  6,   /* field[6] = given_zone */
   4,   /* field[4] = is_non_voter */
+  7,   /* field[7] = is_spare */
   0,   /* field[0] = node_id */
+  8,   /* field[8] = other_group_id */
   3,   /* field[3] = protocol_level */
   2,   /* field[2] = request_id */
   5,   /* field[5] = successor_node_id */
@@ -658,7 +1816,7 @@ static const unsigned raftoral__state__directory_member__field_indices_by_name[]
 static const ProtobufCIntRange raftoral__state__directory_member__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_member__descriptor =
 {
@@ -668,14 +1826,14 @@ const ProtobufCMessageDescriptor raftoral__state__directory_member__descriptor =
   "Raftoral__State__DirectoryMember",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryMember),
-  6,
+  9,
   raftoral__state__directory_member__field_descriptors,
   raftoral__state__directory_member__field_indices_by_name,
   1,  raftoral__state__directory_member__number_ranges,
   (ProtobufCMessageInit) raftoral__state__directory_member__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_descriptors[9] =
 {
   {
     "cluster_id",
@@ -761,10 +1919,36 @@ static const ProtobufCFieldDescriptor raftoral__state__directory_state__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "groups",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryState, n_groups),
+    offsetof(Raftoral__State__DirectoryState, groups),
+    &raftoral__state__group_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "claims",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__State__DirectoryState, n_claims),
+    offsetof(Raftoral__State__DirectoryState, claims),
+    &raftoral__state__namespace_claims__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__state__directory_state__field_indices_by_name[] = {
+  8,   /* field[8] = claims */
   0,   /* field[0] = cluster_id */
   3,   /* field[3] = group_ids */
+  7,   /* field[7] = groups */
   1,   /* field[1] = highest_node_id */
   2,   /* field[2] = members */
   5,   /* field[5] = protocol_level */
@@ -774,7 +1958,7 @@ static const unsigned raftoral__state__directory_state__field_indices_by_name[] 
 static const ProtobufCIntRange raftoral__state__directory_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raftoral__state__directory_state__descriptor =
 {
@@ -784,7 +1968,7 @@ const ProtobufCMessageDescriptor raftoral__state__directory_state__descriptor =
   "Raftoral__State__DirectoryState",
   "raftoral.state",
   sizeof(Raftoral__State__DirectoryState),
-  7,
+  9,
   raftoral__state__directory_state__field_descriptors,
   raftoral__state__directory_state__field_indices_by_name,
   1,  raftoral__state__directory_state__number_ranges,

@@ -4533,16 +4533,31 @@ public struct JoinRequest: WireMessage {
     public var highestKnownNodeID: NodeID
     /// The joiner's; 0 stands for 1.
     public var protocolLevel: UInt32
-    /// Needs protocol level 8.
+    /// Needs protocol level 8, like all that follow.
     public var isNonVoter: Bool
+    /// Empty: its host.
+    public var zone: String
+    /// It joins no workflow group, unless it replaces a member of one.
+    public var isSpare: Bool
+    /// 0: that of the member at its address, or else group 1.
+    public var groupID: GroupID
+    /// It brings the group's data, and takes the place of all its members.
+    public var refoundsGroup: Bool
+    /// Of that data: what an awaited group expects, or else the id of this cluster.
+    public var origin: String
 
-    public init(address: String = "", nodeID: NodeID = 0, requestID: String = "", highestKnownNodeID: NodeID = 0, protocolLevel: UInt32 = 0, isNonVoter: Bool = false) {
+    public init(address: String = "", nodeID: NodeID = 0, requestID: String = "", highestKnownNodeID: NodeID = 0, protocolLevel: UInt32 = 0, isNonVoter: Bool = false, zone: String = "", isSpare: Bool = false, groupID: GroupID = 0, refoundsGroup: Bool = false, origin: String = "") {
         self.address = address
         self.nodeID = nodeID
         self.requestID = requestID
         self.highestKnownNodeID = highestKnownNodeID
         self.protocolLevel = protocolLevel
         self.isNonVoter = isNonVoter
+        self.zone = zone
+        self.isSpare = isSpare
+        self.groupID = groupID
+        self.refoundsGroup = refoundsGroup
+        self.origin = origin
     }
 }
 
@@ -4566,11 +4581,21 @@ extension JoinRequest: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.JoinRequest.request_id"),
             highestKnownNodeID: try FieldReader.identifier(raw.pointee.highest_known_node_id, "raftoral.JoinRequest.highest_known_node_id"),
             protocolLevel: raw.pointee.protocol_level,
-            isNonVoter: raw.pointee.is_non_voter != 0)
+            isNonVoter: raw.pointee.is_non_voter != 0,
+            zone: try FieldReader.text(raw.pointee.zone, "raftoral.JoinRequest.zone"),
+            isSpare: raw.pointee.is_spare != 0,
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.JoinRequest.group_id"),
+            refoundsGroup: raw.pointee.refounds_group != 0,
+            origin: try FieldReader.text(raw.pointee.origin, "raftoral.JoinRequest.origin"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.origin.isEmpty { writer.text(11, self.origin) }
+        if self.refoundsGroup { writer.varint(10, self.refoundsGroup ? 1 : 0) }
+        if self.groupID.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+        if self.isSpare { writer.varint(8, self.isSpare ? 1 : 0) }
+        if !self.zone.isEmpty { writer.text(7, self.zone) }
         if self.isNonVoter { writer.varint(6, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if self.highestKnownNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.highestKnownNodeID.rawValue)) }
@@ -4592,14 +4617,26 @@ public struct ClusterMember: WireMessage {
     public var isNonVoter: Bool
     /// The node that has joined at its address and replaces it; 0: none.
     public var successorNodeID: NodeID
+    /// Its --zone; empty: its host.
+    public var givenZone: String
+    /// It serves no workflow group. The new nodes of a split are spare until its commit.
+    public var isSpare: Bool
+    /// Its workflow group; 0: it is spare or in group 1.
+    public var otherGroupID: GroupID
+    /// A split has reserved this spare node; 0: none.
+    public var plannedGroupID: GroupID
 
-    public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0, diskProblem: String = "", isNonVoter: Bool = false, successorNodeID: NodeID = 0) {
+    public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0, diskProblem: String = "", isNonVoter: Bool = false, successorNodeID: NodeID = 0, givenZone: String = "", isSpare: Bool = false, otherGroupID: GroupID = 0, plannedGroupID: GroupID = 0) {
         self.nodeID = nodeID
         self.address = address
         self.protocolLevel = protocolLevel
         self.diskProblem = diskProblem
         self.isNonVoter = isNonVoter
         self.successorNodeID = successorNodeID
+        self.givenZone = givenZone
+        self.isSpare = isSpare
+        self.otherGroupID = otherGroupID
+        self.plannedGroupID = plannedGroupID
     }
 }
 
@@ -4623,11 +4660,19 @@ extension ClusterMember: ProtobufMessage {
             protocolLevel: raw.pointee.protocol_level,
             diskProblem: try FieldReader.text(raw.pointee.disk_problem, "raftoral.ClusterMember.disk_problem"),
             isNonVoter: raw.pointee.is_non_voter != 0,
-            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.ClusterMember.successor_node_id"))
+            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.ClusterMember.successor_node_id"),
+            givenZone: try FieldReader.text(raw.pointee.given_zone, "raftoral.ClusterMember.given_zone"),
+            isSpare: raw.pointee.is_spare != 0,
+            otherGroupID: try FieldReader.identifier(raw.pointee.other_group_id, "raftoral.ClusterMember.other_group_id"),
+            plannedGroupID: try FieldReader.identifier(raw.pointee.planned_group_id, "raftoral.ClusterMember.planned_group_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.plannedGroupID.rawValue != 0 { writer.varint(18, UInt64(truncatingIfNeeded: self.plannedGroupID.rawValue)) }
+        if self.otherGroupID.rawValue != 0 { writer.varint(17, UInt64(truncatingIfNeeded: self.otherGroupID.rawValue)) }
+        if self.isSpare { writer.varint(16, self.isSpare ? 1 : 0) }
+        if !self.givenZone.isEmpty { writer.text(15, self.givenZone) }
         if self.successorNodeID.rawValue != 0 { writer.varint(14, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
         if self.isNonVoter { writer.varint(13, self.isNonVoter ? 1 : 0) }
         if !self.diskProblem.isEmpty { writer.text(12, self.diskProblem) }
@@ -4642,6 +4687,7 @@ public struct JoinResponse: WireMessage {
     public var nodeID: NodeID
     public var clusterID: String
     public var members: [ClusterMember]
+    /// Of the joiner.
     public var groupIDs: [GroupID]
 
     public init(nodeID: NodeID = 0, clusterID: String = "", members: [ClusterMember] = [], groupIDs: [GroupID] = []) {
@@ -4684,7 +4730,11 @@ extension JoinResponse: ProtobufMessage {
 
 /// Asks a node for its view of the cluster.
 public struct ClusterStatusRequest: WireMessage {
-    public init() {
+    /// With several groups or spare nodes: each group that the node does not have, and group 0, as its leader sees it.
+    public var allGroups: Bool
+
+    public init(allGroups: Bool = false) {
+        self.allGroups = allGroups
     }
 }
 
@@ -4702,11 +4752,13 @@ extension ClusterStatusRequest: ProtobufMessage {
     public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
 
     public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
-        self.init()
+        self.init(
+            allGroups: raw.pointee.all_groups != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.allGroups { writer.varint(1, self.allGroups ? 1 : 0) }
     }
 }
 

@@ -12,6 +12,13 @@ public enum MembershipCommand: WireMessage {
     case add(MembershipCommand.Add)
     case remove(MembershipCommand.Remove)
     case setAddress(MembershipCommand.SetAddress)
+    /// From protocol level 8 on.
+    case addGroup(MembershipCommand.AddGroup)
+    case planSplit(MembershipCommand.PlanSplit)
+    case decideSplit(MembershipCommand.DecideSplit)
+    case settleSplit(MembershipCommand.SettleSplit)
+    case publishNamespaces(MembershipCommand.PublishNamespaces)
+    case refoundGroup(MembershipCommand.RefoundGroup)
 }
 
 extension MembershipCommand: ProtobufMessage {
@@ -32,6 +39,12 @@ extension MembershipCommand: ProtobufMessage {
         case 1: self = .add(try FieldReader.present(raw.pointee.add, "raftoral.state.DirectoryCommand.add"))
         case 2: self = .remove(try FieldReader.present(raw.pointee.remove, "raftoral.state.DirectoryCommand.remove"))
         case 3: self = .setAddress(try FieldReader.present(raw.pointee.set_address, "raftoral.state.DirectoryCommand.set_address"))
+        case 4: self = .addGroup(try FieldReader.present(raw.pointee.add_group, "raftoral.state.DirectoryCommand.add_group"))
+        case 5: self = .planSplit(try FieldReader.present(raw.pointee.plan_split, "raftoral.state.DirectoryCommand.plan_split"))
+        case 6: self = .decideSplit(try FieldReader.present(raw.pointee.decide_split, "raftoral.state.DirectoryCommand.decide_split"))
+        case 7: self = .settleSplit(try FieldReader.present(raw.pointee.settle_split, "raftoral.state.DirectoryCommand.settle_split"))
+        case 8: self = .publishNamespaces(try FieldReader.present(raw.pointee.publish_namespaces, "raftoral.state.DirectoryCommand.publish_namespaces"))
+        case 9: self = .refoundGroup(try FieldReader.present(raw.pointee.refound_group, "raftoral.state.DirectoryCommand.refound_group"))
         default: throw FieldReader.noKnownAlternative("raftoral.state.DirectoryCommand")
         }
     }
@@ -39,6 +52,12 @@ extension MembershipCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .refoundGroup(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(9, since: mark) }
+        case .publishNamespaces(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(8, since: mark) }
+        case .settleSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(7, since: mark) }
+        case .decideSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(6, since: mark) }
+        case .planSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(5, since: mark) }
+        case .addGroup(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(4, since: mark) }
         case .setAddress(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) }
         case .remove(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(2, since: mark) }
         case .add(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(1, since: mark) }
@@ -58,14 +77,21 @@ extension MembershipCommand {
         /// Up to which level the joiner knows the protocol; 0 stands for 1.
         public var protocolLevel: UInt32
         public var isNonVoter: Bool
+        /// Like the next two, as in JoinRequest.
+        public var zone: String
+        public var isSpare: Bool
+        public var groupID: GroupID
 
-        public init(address: String = "", nodeID: NodeID = 0, requestID: String = "", aboveNodeID: NodeID = 0, protocolLevel: UInt32 = 0, isNonVoter: Bool = false) {
+        public init(address: String = "", nodeID: NodeID = 0, requestID: String = "", aboveNodeID: NodeID = 0, protocolLevel: UInt32 = 0, isNonVoter: Bool = false, zone: String = "", isSpare: Bool = false, groupID: GroupID = 0) {
             self.address = address
             self.nodeID = nodeID
             self.requestID = requestID
             self.aboveNodeID = aboveNodeID
             self.protocolLevel = protocolLevel
             self.isNonVoter = isNonVoter
+            self.zone = zone
+            self.isSpare = isSpare
+            self.groupID = groupID
         }
     }
 }
@@ -81,11 +107,17 @@ extension MembershipCommand.Add: ProtobufMapped {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.DirectoryAdd.request_id"),
             aboveNodeID: try FieldReader.identifier(raw.pointee.above_node_id, "raftoral.state.DirectoryAdd.above_node_id"),
             protocolLevel: raw.pointee.protocol_level,
-            isNonVoter: raw.pointee.is_non_voter != 0)
+            isNonVoter: raw.pointee.is_non_voter != 0,
+            zone: try FieldReader.text(raw.pointee.zone, "raftoral.state.DirectoryAdd.zone"),
+            isSpare: raw.pointee.is_spare != 0,
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.state.DirectoryAdd.group_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+        if self.isSpare { writer.varint(8, self.isSpare ? 1 : 0) }
+        if !self.zone.isEmpty { writer.text(7, self.zone) }
         if self.isNonVoter { writer.varint(6, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if self.aboveNodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.aboveNodeID.rawValue)) }
@@ -130,13 +162,15 @@ extension MembershipCommand {
         public var isNonVoter: Bool
         /// Set by the leader: the member works, and this successor does not replace it.
         public var successorNodeID: NodeID
+        public var zone: String
 
-        public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0, isNonVoter: Bool = false, successorNodeID: NodeID = 0) {
+        public init(nodeID: NodeID = 0, address: String = "", protocolLevel: UInt32 = 0, isNonVoter: Bool = false, successorNodeID: NodeID = 0, zone: String = "") {
             self.nodeID = nodeID
             self.address = address
             self.protocolLevel = protocolLevel
             self.isNonVoter = isNonVoter
             self.successorNodeID = successorNodeID
+            self.zone = zone
         }
     }
 }
@@ -151,16 +185,348 @@ extension MembershipCommand.SetAddress: ProtobufMapped {
             address: try FieldReader.text(raw.pointee.address, "raftoral.state.DirectorySetAddress.address"),
             protocolLevel: raw.pointee.protocol_level,
             isNonVoter: raw.pointee.is_non_voter != 0,
-            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.state.DirectorySetAddress.successor_node_id"))
+            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.state.DirectorySetAddress.successor_node_id"),
+            zone: try FieldReader.text(raw.pointee.zone, "raftoral.state.DirectorySetAddress.zone"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if !self.zone.isEmpty { writer.text(6, self.zone) }
         if self.successorNodeID.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
         if self.isNonVoter { writer.varint(4, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if !self.address.isEmpty { writer.text(2, self.address) }
         if self.nodeID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+    }
+}
+
+extension MembershipCommand {
+    /// Makes an empty group of spare nodes.
+    public struct AddGroup: Equatable, Sendable {
+        public var requestID: String
+        public var founders: [NodeID]
+        public var seed: UInt64
+        public var firstMilliseconds: Int64
+
+        public init(requestID: String = "", founders: [NodeID] = [], seed: UInt64 = 0, firstMilliseconds: Int64 = 0) {
+            self.requestID = requestID
+            self.founders = founders
+            self.seed = seed
+            self.firstMilliseconds = firstMilliseconds
+        }
+    }
+}
+
+extension MembershipCommand.AddGroup: ProtobufMapped {
+    public typealias Raw = Raftoral__State__DirectoryAddGroup
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__directory_add_group__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.DirectoryAddGroup.request_id"),
+            founders: try FieldReader.list(raw.pointee.n_founders, raw.pointee.founders) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.state.DirectoryAddGroup.founders") },
+            seed: raw.pointee.seed,
+            firstMilliseconds: raw.pointee.first_milliseconds)
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.firstMilliseconds != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.firstMilliseconds)) }
+        if self.seed != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.seed)) }
+        if !self.founders.isEmpty { let mark = writer.count; for element in self.founders.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(2, since: mark) }
+        if !self.requestID.isEmpty { writer.text(1, self.requestID) }
+    }
+}
+
+extension MembershipCommand {
+    /// Reserves spare nodes and a group id for a split.
+    public struct PlanSplit: Equatable, Sendable {
+        public var requestID: String
+        public var sourceGroupID: GroupID
+        public var founders: [NodeID]
+        public var namespaces: [NamespacePlace]
+
+        public init(requestID: String = "", sourceGroupID: GroupID = 0, founders: [NodeID] = [], namespaces: [NamespacePlace] = []) {
+            self.requestID = requestID
+            self.sourceGroupID = sourceGroupID
+            self.founders = founders
+            self.namespaces = namespaces
+        }
+    }
+}
+
+extension MembershipCommand.PlanSplit: ProtobufMapped {
+    public typealias Raw = Raftoral__State__DirectoryPlanSplit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__directory_plan_split__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.DirectoryPlanSplit.request_id"),
+            sourceGroupID: try FieldReader.identifier(raw.pointee.source_group_id, "raftoral.state.DirectoryPlanSplit.source_group_id"),
+            founders: try FieldReader.list(raw.pointee.n_founders, raw.pointee.founders) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.state.DirectoryPlanSplit.founders") },
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryPlanSplit.namespaces") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(4, since: mark) } }
+        if !self.founders.isEmpty { let mark = writer.count; for element in self.founders.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(3, since: mark) }
+        if self.sourceGroupID.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.sourceGroupID.rawValue)) }
+        if !self.requestID.isEmpty { writer.text(1, self.requestID) }
+    }
+}
+
+extension MembershipCommand {
+    /// The first decision of a plan holds. A commit makes the plan's namespaces the new group's first claims.
+    public struct DecideSplit: Equatable, Sendable {
+        public var groupID: GroupID
+        public var isCommitted: Bool
+        public var abortReason: String
+
+        public init(groupID: GroupID = 0, isCommitted: Bool = false, abortReason: String = "") {
+            self.groupID = groupID
+            self.isCommitted = isCommitted
+            self.abortReason = abortReason
+        }
+    }
+}
+
+extension MembershipCommand.DecideSplit: ProtobufMapped {
+    public typealias Raw = Raftoral__State__DirectoryDecideSplit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__directory_decide_split__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.state.DirectoryDecideSplit.group_id"),
+            isCommitted: raw.pointee.is_committed != 0,
+            abortReason: try FieldReader.text(raw.pointee.abort_reason, "raftoral.state.DirectoryDecideSplit.abort_reason"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.abortReason.isEmpty { writer.text(3, self.abortReason) }
+        if self.isCommitted { writer.varint(2, self.isCommitted ? 1 : 0) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+extension MembershipCommand {
+    /// The source has applied the outcome, and its configuration is without the founders.
+    public struct SettleSplit: Equatable, Sendable {
+        public var groupID: GroupID
+
+        public init(groupID: GroupID = 0) {
+            self.groupID = groupID
+        }
+    }
+}
+
+extension MembershipCommand.SettleSplit: ProtobufMapped {
+    public typealias Raw = Raftoral__State__DirectorySettleSplit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__directory_settle_split__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.state.DirectorySettleSplit.group_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+extension MembershipCommand {
+    /// Replaces the claims of a group, unless they are newer.
+    public struct PublishNamespaces: Equatable, Sendable {
+        public var groupID: GroupID
+        public var appliedIndex: LogIndex
+        public var namespaces: [NamespacePlace]
+        /// The sender. A removed one is ignored, because a refounded group may use its indexes again.
+        public var nodeID: NodeID
+
+        public init(groupID: GroupID = 0, appliedIndex: LogIndex = 0, namespaces: [NamespacePlace] = [], nodeID: NodeID = 0) {
+            self.groupID = groupID
+            self.appliedIndex = appliedIndex
+            self.namespaces = namespaces
+            self.nodeID = nodeID
+        }
+    }
+}
+
+extension MembershipCommand.PublishNamespaces: ProtobufMapped {
+    public typealias Raw = Raftoral__State__DirectoryPublishNamespaces
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__directory_publish_namespaces__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.state.DirectoryPublishNamespaces.group_id"),
+            appliedIndex: try FieldReader.identifier(raw.pointee.applied_index, "raftoral.state.DirectoryPublishNamespaces.applied_index"),
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryPublishNamespaces.namespaces") },
+            nodeID: try FieldReader.identifier(raw.pointee.node_id, "raftoral.state.DirectoryPublishNamespaces.node_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.nodeID.rawValue != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.nodeID.rawValue)) }
+        for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if self.appliedIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+extension MembershipCommand {
+    /// Adds a node as the only member of the group that it names, and removes the former ones.
+    public struct RefoundGroup: Equatable, Sendable {
+        public var member: MembershipCommand.Add
+        /// As in JoinRequest.
+        public var origin: String
+
+        public init(member: MembershipCommand.Add, origin: String = "") {
+            self.member = member
+            self.origin = origin
+        }
+    }
+}
+
+extension MembershipCommand.RefoundGroup: ProtobufMapped {
+    public typealias Raw = Raftoral__State__DirectoryRefoundGroup
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__directory_refound_group__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            member: try FieldReader.messageOrBlank(raw.pointee.member),
+            origin: try FieldReader.text(raw.pointee.origin, "raftoral.state.DirectoryRefoundGroup.origin"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.origin.isEmpty { writer.text(2, self.origin) }
+        do { let mark = writer.count; self.member.write(to: &writer); writer.header(1, since: mark) }
+    }
+}
+
+/// A workflow group, or the plan of one.
+public struct GroupRecord: WireMessage {
+    public var groupID: GroupID
+    public var phase: GroupPhase
+    /// The group that is split; 0: this one was added empty.
+    public var sourceGroupID: GroupID
+    /// Its first voters, in order. They stay here when they are removed.
+    public var founders: [NodeID]
+    /// That the split moves.
+    public var namespaces: [NamespacePlace]
+    /// An added group is from the beginning.
+    public var isSettled: Bool
+    public var abortReason: String
+    /// The first state of an added group follows from this and the next two fields.
+    public var seed: UInt64
+    public var firstMilliseconds: Int64
+    public var protocolLevel: UInt32
+    /// While it is awaited: names the data that its first node must bring.
+    public var origin: String
+    public var requestID: String
+
+    public init(groupID: GroupID = 0, phase: GroupPhase = .unspecified, sourceGroupID: GroupID = 0, founders: [NodeID] = [], namespaces: [NamespacePlace] = [], isSettled: Bool = false, abortReason: String = "", seed: UInt64 = 0, firstMilliseconds: Int64 = 0, protocolLevel: UInt32 = 0, origin: String = "", requestID: String = "") {
+        self.groupID = groupID
+        self.phase = phase
+        self.sourceGroupID = sourceGroupID
+        self.founders = founders
+        self.namespaces = namespaces
+        self.isSettled = isSettled
+        self.abortReason = abortReason
+        self.seed = seed
+        self.firstMilliseconds = firstMilliseconds
+        self.protocolLevel = protocolLevel
+        self.origin = origin
+        self.requestID = requestID
+    }
+}
+
+extension GroupRecord: ProtobufMessage {
+    public typealias Raw = Raftoral__State__GroupRecord
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__group_record__init(raw) }
+    public static var protobufName: StaticString { "raftoral.state.GroupRecord" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__state__group_record__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.state.GroupRecord.group_id"),
+            phase: GroupPhase(rawValue: Int32(truncatingIfNeeded: raw.pointee.phase.rawValue)),
+            sourceGroupID: try FieldReader.identifier(raw.pointee.source_group_id, "raftoral.state.GroupRecord.source_group_id"),
+            founders: try FieldReader.list(raw.pointee.n_founders, raw.pointee.founders) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.state.GroupRecord.founders") },
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.GroupRecord.namespaces") },
+            isSettled: raw.pointee.is_settled != 0,
+            abortReason: try FieldReader.text(raw.pointee.abort_reason, "raftoral.state.GroupRecord.abort_reason"),
+            seed: raw.pointee.seed,
+            firstMilliseconds: raw.pointee.first_milliseconds,
+            protocolLevel: raw.pointee.protocol_level,
+            origin: try FieldReader.text(raw.pointee.origin, "raftoral.state.GroupRecord.origin"),
+            requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.GroupRecord.request_id"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.requestID.isEmpty { writer.text(12, self.requestID) }
+        if !self.origin.isEmpty { writer.text(11, self.origin) }
+        if self.protocolLevel != 0 { writer.varint(10, UInt64(truncatingIfNeeded: self.protocolLevel)) }
+        if self.firstMilliseconds != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.firstMilliseconds)) }
+        if self.seed != 0 { writer.varint(8, UInt64(truncatingIfNeeded: self.seed)) }
+        if !self.abortReason.isEmpty { writer.text(7, self.abortReason) }
+        if self.isSettled { writer.varint(6, self.isSettled ? 1 : 0) }
+        for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(5, since: mark) } }
+        if !self.founders.isEmpty { let mark = writer.count; for element in self.founders.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
+        if self.sourceGroupID.rawValue != 0 { writer.varint(3, UInt64(truncatingIfNeeded: self.sourceGroupID.rawValue)) }
+        if self.phase.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.phase.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
+    }
+}
+
+/// The namespaces that a group owned at an index of its log.
+public struct NamespaceClaims: WireMessage {
+    public var groupID: GroupID
+    public var appliedIndex: LogIndex
+    public var namespaces: [NamespacePlace]
+
+    public init(groupID: GroupID = 0, appliedIndex: LogIndex = 0, namespaces: [NamespacePlace] = []) {
+        self.groupID = groupID
+        self.appliedIndex = appliedIndex
+        self.namespaces = namespaces
+    }
+}
+
+extension NamespaceClaims: ProtobufMessage {
+    public typealias Raw = Raftoral__State__NamespaceClaims
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__state__namespace_claims__init(raw) }
+    public static var protobufName: StaticString { "raftoral.state.NamespaceClaims" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__state__namespace_claims__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.state.NamespaceClaims.group_id"),
+            appliedIndex: try FieldReader.identifier(raw.pointee.applied_index, "raftoral.state.NamespaceClaims.applied_index"),
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.NamespaceClaims.namespaces") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if self.appliedIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.appliedIndex.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }
 
@@ -174,14 +540,22 @@ public struct MembershipRecord: WireMessage {
     public var isNonVoter: Bool
     /// The node that has joined at this member's address; 0: none.
     public var successorNodeID: NodeID
+    /// Empty: its host.
+    public var givenZone: String
+    public var isSpare: Bool
+    /// 0: it is spare or in group 1.
+    public var otherGroupID: GroupID
 
-    public init(nodeID: NodeID = 0, address: String = "", requestID: String = "", protocolLevel: UInt32 = 0, isNonVoter: Bool = false, successorNodeID: NodeID = 0) {
+    public init(nodeID: NodeID = 0, address: String = "", requestID: String = "", protocolLevel: UInt32 = 0, isNonVoter: Bool = false, successorNodeID: NodeID = 0, givenZone: String = "", isSpare: Bool = false, otherGroupID: GroupID = 0) {
         self.nodeID = nodeID
         self.address = address
         self.requestID = requestID
         self.protocolLevel = protocolLevel
         self.isNonVoter = isNonVoter
         self.successorNodeID = successorNodeID
+        self.givenZone = givenZone
+        self.isSpare = isSpare
+        self.otherGroupID = otherGroupID
     }
 }
 
@@ -205,11 +579,17 @@ extension MembershipRecord: ProtobufMessage {
             requestID: try FieldReader.text(raw.pointee.request_id, "raftoral.state.DirectoryMember.request_id"),
             protocolLevel: raw.pointee.protocol_level,
             isNonVoter: raw.pointee.is_non_voter != 0,
-            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.state.DirectoryMember.successor_node_id"))
+            successorNodeID: try FieldReader.identifier(raw.pointee.successor_node_id, "raftoral.state.DirectoryMember.successor_node_id"),
+            givenZone: try FieldReader.text(raw.pointee.given_zone, "raftoral.state.DirectoryMember.given_zone"),
+            isSpare: raw.pointee.is_spare != 0,
+            otherGroupID: try FieldReader.identifier(raw.pointee.other_group_id, "raftoral.state.DirectoryMember.other_group_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.otherGroupID.rawValue != 0 { writer.varint(9, UInt64(truncatingIfNeeded: self.otherGroupID.rawValue)) }
+        if self.isSpare { writer.varint(8, self.isSpare ? 1 : 0) }
+        if !self.givenZone.isEmpty { writer.text(7, self.givenZone) }
         if self.successorNodeID.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.successorNodeID.rawValue)) }
         if self.isNonVoter { writer.varint(5, self.isNonVoter ? 1 : 0) }
         if self.protocolLevel != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.protocolLevel)) }
@@ -225,6 +605,7 @@ public struct MembershipState: WireMessage {
     /// Ever assigned; ids are never used twice.
     public var highestNodeID: NodeID
     public var members: [MembershipRecord]
+    /// Always 0 and 1.
     public var groupIDs: [GroupID]
     /// Spent permanently.
     public var removedNodeIDs: [NodeID]
@@ -232,8 +613,11 @@ public struct MembershipState: WireMessage {
     public var protocolLevel: UInt32
     /// An encoded raftoral.Roster; empty unless --bootstrap-expect has founded the cluster.
     public var roster: [UInt8]
+    /// In the order of their ids, like the claims.
+    public var groups: [GroupRecord]
+    public var claims: [NamespaceClaims]
 
-    public init(clusterID: String = "", highestNodeID: NodeID = 0, members: [MembershipRecord] = [], groupIDs: [GroupID] = [], removedNodeIDs: [NodeID] = [], protocolLevel: UInt32 = 0, roster: [UInt8] = []) {
+    public init(clusterID: String = "", highestNodeID: NodeID = 0, members: [MembershipRecord] = [], groupIDs: [GroupID] = [], removedNodeIDs: [NodeID] = [], protocolLevel: UInt32 = 0, roster: [UInt8] = [], groups: [GroupRecord] = [], claims: [NamespaceClaims] = []) {
         self.clusterID = clusterID
         self.highestNodeID = highestNodeID
         self.members = members
@@ -241,6 +625,8 @@ public struct MembershipState: WireMessage {
         self.removedNodeIDs = removedNodeIDs
         self.protocolLevel = protocolLevel
         self.roster = roster
+        self.groups = groups
+        self.claims = claims
     }
 }
 
@@ -265,11 +651,15 @@ extension MembershipState: ProtobufMessage {
             groupIDs: try FieldReader.list(raw.pointee.n_group_ids, raw.pointee.group_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.state.DirectoryState.group_ids") },
             removedNodeIDs: try FieldReader.list(raw.pointee.n_removed_node_ids, raw.pointee.removed_node_ids) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.state.DirectoryState.removed_node_ids") },
             protocolLevel: raw.pointee.protocol_level,
-            roster: FieldReader.bytes(raw.pointee.roster))
+            roster: FieldReader.bytes(raw.pointee.roster),
+            groups: try FieldReader.list(raw.pointee.n_groups, raw.pointee.groups) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryState.groups") },
+            claims: try FieldReader.list(raw.pointee.n_claims, raw.pointee.claims) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.state.DirectoryState.claims") })
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        for element in self.claims.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(9, since: mark) } }
+        for element in self.groups.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(8, since: mark) } }
         if !self.roster.isEmpty { writer.bytes(7, self.roster) }
         if self.protocolLevel != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.protocolLevel)) }
         if !self.removedNodeIDs.isEmpty { let mark = writer.count; for element in self.removedNodeIDs.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(5, since: mark) }

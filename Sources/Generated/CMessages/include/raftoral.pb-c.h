@@ -2450,13 +2450,33 @@ struct  Raftoral__JoinRequest
    */
   uint32_t protocol_level;
   /*
-   * needs protocol level 8
+   * needs protocol level 8, like all that follow
    */
   protobuf_c_boolean is_non_voter;
+  /*
+   * empty: its host
+   */
+  char *zone;
+  /*
+   * it joins no workflow group, unless it replaces a member of one
+   */
+  protobuf_c_boolean is_spare;
+  /*
+   * 0: that of the member at its address, or else group 1
+   */
+  uint64_t group_id;
+  /*
+   * it brings the group's data, and takes the place of all its members
+   */
+  protobuf_c_boolean refounds_group;
+  /*
+   * of that data: what an awaited group expects, or else the id of this cluster
+   */
+  char *origin;
 };
 #define RAFTORAL__JOIN_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__join_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -2483,10 +2503,26 @@ struct  Raftoral__ClusterMember
    * the node that has joined at its address and replaces it; 0: none
    */
   uint64_t successor_node_id;
+  /*
+   * its --zone; empty: its host
+   */
+  char *given_zone;
+  /*
+   * it serves no workflow group. The new nodes of a split are spare until its commit
+   */
+  protobuf_c_boolean is_spare;
+  /*
+   * its workflow group; 0: it is spare or in group 1
+   */
+  uint64_t other_group_id;
+  /*
+   * a split has reserved this spare node; 0: none
+   */
+  uint64_t planned_group_id;
 };
 #define RAFTORAL__CLUSTER_MEMBER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__cluster_member__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 /*
@@ -2499,6 +2535,9 @@ struct  Raftoral__JoinResponse
   char *cluster_id;
   size_t n_members;
   Raftoral__ClusterMember **members;
+  /*
+   * of the joiner
+   */
   size_t n_group_ids;
   uint64_t *group_ids;
 };
@@ -2513,10 +2552,14 @@ struct  Raftoral__JoinResponse
 struct  Raftoral__ClusterStatusRequest
 {
   ProtobufCMessage base;
+  /*
+   * with several groups or spare nodes: each group that the node does not have, and group 0, as its leader sees it
+   */
+  protobuf_c_boolean all_groups;
 };
 #define RAFTORAL__CLUSTER_STATUS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__cluster_status_request__descriptor) \
-     }
+    , 0 }
 
 
 /*

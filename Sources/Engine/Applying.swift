@@ -33,10 +33,12 @@ extension ExecutionMachine {
         let result: CommandResult
         do throws(CommandRejection) {
             if case .start(let start) = command, !enter(start.namespace) {
+                if hasMoved(start.namespace) { throw .moved }
                 throw .invalid("the namespace '\(start.namespace)' does not exist")
             }
             if case .start(let start) = command, rules.recordsCallers { change.principal = start.principal }
             let run = enter(Target(command))
+            if run == nil, isFrozen(Target(command)) { throw .moved }
             if run?.isHeld == true || scope.isClosed, let reason = obstacle(to: Target(command)) {
                 throw .unavailable(reason)
             }
@@ -53,6 +55,9 @@ extension ExecutionMachine {
     public func applyUnlessOfRun(_ command: Command, _ context: ApplyContext) throws(CommandRejection) -> CommandResult?
     {
         switch command {
+        case .variablePut where group != .firstWorkflows, .variableCompareAndSwap where group != .firstWorkflows,
+            .variableDelete where group != .firstWorkflows:
+            throw .invalid("group \(group) has no variables: ask group 1")
         case .variablePut(let put): try variables.apply(put, in: self)
         case .variableCompareAndSwap(let swap): try variables.apply(swap, in: self)
         case .variableDelete(let delete): try variables.apply(delete, in: self)
@@ -82,8 +87,11 @@ extension ExecutionMachine {
         resetPieces.dropAbandoned(at: change.now)
         var result = ExecutionResult.done
         do throws(ExecutionRejection) {
-            guard enter(context.namespace) else { throw .namespaceNotFound(context.namespace) }
+            guard enter(context.namespace) || context.namespace.isEmpty && !command.needsNamespace else {
+                throw hasMoved(context.namespace) ? .moved : .namespaceNotFound(context.namespace)
+            }
             let run = enter(command.runTarget)
+            if run == nil, isFrozen(command.runTarget) { throw .moved }
             if run?.isHeld == true || scope.isClosed { try requireAvailability(for: command) }
             if let run { change.allow(affordable(command.receivers(from: run), beside: run, lookUp)) }
             result = try perform(rules.obeysAllFields ? command : Rules.withoutNewFields(command), &change)
@@ -95,9 +103,9 @@ extension ExecutionMachine {
         return (result, change.effects)
     }
 
-    /// Makes it the namespace of the entry. False: there is no such namespace.
+    /// Makes it the namespace of the entry. False: the group owns no such namespace.
     private func enter(_ name: String) -> Bool {
-        guard rules.hasNamespaces, !name.isEmpty else { return true }
+        guard rules.hasNamespaces, !name.isEmpty else { return scope.isOwned }
         guard let namespace = namespaces[name] else { return false }
         scope = namespace
         return true
@@ -108,6 +116,15 @@ extension ExecutionMachine {
         guard rules.readsStore, let run = target.name(in: scope.number).flatMap(lookUp) else { return nil }
         if target.isInAnyNamespace, let namespace = run.namespace { scope = namespace }
         return run
+    }
+
+    /// The cluster's own entries name no namespace, so only their run tells that a split has frozen it.
+    @inline(__always)
+    private func isFrozen(_ target: @autoclosure () -> Target) -> Bool {
+        guard split != nil, target().isInAnyNamespace, let name = target().name(in: scope.number),
+            let run = cache[name]
+        else { return false }
+        return isFrozen(run)
     }
 
     /// Returns the answer to a repeated proposal, or nil if the command is new.

@@ -8,6 +8,8 @@ protocol EngineCommand {
     static var requiredLevel: UInt32 { get }
     /// The run that the command is for. It is fetched before the command is applied.
     var runTarget: Target { get }
+    /// False if the command also applies in a group that does not own `default`, although its entry names no namespace.
+    var needsNamespace: Bool { get }
     /// The runs to which the entry may deliver messages. They follow from the command and from the state of its run before the
     /// entry, so all replicas agree on them. The leader proposes further entries for the other messages.
     func receivers(from run: Execution) -> [RunName]
@@ -24,6 +26,7 @@ protocol EngineCommand {
 }
 
 extension EngineCommand {
+    var needsNamespace: Bool { !runTarget.isInAnyNamespace }
     func receivers(from run: Execution) -> [RunName] { [] }
     func collectNeeds(in _: Namespace, of _: ExecutionMachine, at _: Int64, _: inout Needs) {}
     var expectedTasks: ExpectedTasks { .none }
@@ -35,10 +38,13 @@ extension EngineCommand {
 protocol AnyLevelCommand: EngineCommand {}
 protocol RulesLevelCommand: EngineCommand {}
 protocol RunlessCommand: EngineCommand {}
+/// A command for the whole group.
+protocol GroupCommand: RunlessCommand {}
 
 extension AnyLevelCommand { static var requiredLevel: UInt32 { Rules.anyLevel } }
 extension RulesLevelCommand { static var requiredLevel: UInt32 { Version.rulesLevel } }
 extension RunlessCommand { var runTarget: Target { .none } }
+extension GroupCommand { var needsNamespace: Bool { false } }
 
 /// The tasks that a command will probably create. The leader adds workers that wait for them to the same entry. A wrong guess
 /// costs only time.

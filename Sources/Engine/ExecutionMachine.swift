@@ -27,7 +27,11 @@ public final class ExecutionMachine {
     package var deploymentChanges = DeploymentChanges()
     /// Nil once the group has nothing of release 0.1.0 in memory.
     public var formerRuns: (any FormerRuns)?
-    public let namespaces = Namespaces()
+    public let namespaces: Namespaces
+    /// The last split in which the group has taken part.
+    package internal(set) var split: SplitRecord?
+    /// The groups whose logs this one continues, the oldest first.
+    var origins: [GroupOrigin] = []
     /// The namespace of the entry that is being applied. Only the end of a Nexus operation reaches into another one.
     var scope: Namespace
     /// The index of the entry that a feature is applying.
@@ -71,6 +75,7 @@ public final class ExecutionMachine {
     public init(group: GroupID, limits: WorkflowLimits = WorkflowLimits()) {
         self.group = group
         self.limits = limits
+        namespaces = Namespaces(hasDefault: group == .firstWorkflows)
         scope = namespaces.standard
     }
 
@@ -132,7 +137,10 @@ public final class ExecutionMachine {
         guard next != run.knownDeadline else { return }
         run.knownDeadline = next
         if let next { deadlines.insert(Deadline(milliseconds: next, run: run.id.index)) }
-        guard deadlines.count > 2 * cache.count + 1_000 else { return }
+        if deadlines.count > 2 * cache.count + 1_000 { renewDeadlines() }
+    }
+
+    func renewDeadlines() {
         deadlines = DeadlineQueue(
             cache.unorderedRuns.compactMap { run in
                 run.knownDeadline.map { Deadline(milliseconds: $0, run: run.id.index) }
@@ -163,6 +171,7 @@ public final class ExecutionMachine {
     /// A new run, in the namespace of the entry.
     func insert(_ run: Execution, isNewest: Bool = true) {
         (run.namespace, run.state.namespace) = (scope, scope.number)
+        run.state.firstGroup = run.id.group
         cache.insert(run, isNewest: isNewest)
         remembered.byteCount += run.byteCount
         guard run.isRunning else { return }
@@ -251,9 +260,10 @@ public final class ExecutionMachine {
     /// Whether the other machine has the same state, apart from the runs: which of them it has in memory is its own matter.
     public func hasSameState(as other: ExecutionMachine) -> Bool {
         runningCount == other.runningCount && byteCount == other.byteCount && resetPieces == other.resetPieces
-            && namespaces.all.map(\.slotCounts) == other.namespaces.all.map(\.slotCounts)
-            && namespaces.all.map(\.record) == other.namespaces.all.map(\.record) && storedState == other.storedState
-            && namespaces.all.elementsEqual(other.namespaces.all, by: { $0.hasSameDeployments(as: $1) })
+            && namespaces.held.map(\.slotCounts) == other.namespaces.held.map(\.slotCounts)
+            && namespaces.stubs.all == other.namespaces.stubs.all
+            && namespaces.held.map(\.record) == other.namespaces.held.map(\.record) && storedState == other.storedState
+            && namespaces.held.elementsEqual(other.namespaces.held, by: { $0.hasSameDeployments(as: $1) })
             && storedSettings == other.storedSettings && proposals == other.proposals
             && variables.hasSameState(as: other.variables) && zones == other.zones
             && endpoints.hasSameState(as: other.endpoints)

@@ -18,7 +18,10 @@ public enum ExecutionEffect: Equatable, Sendable {
     indirect case handedOut(requestID: String, TaskToken)
     case changed(LogIndex)
     case closed(LogIndex)
+    /// The namespace was deleted, or has moved to another group.
     case namespaceDeleted(Namespace.Number)
+    /// A split has frozen namespaces, or has ended. What the leader keeps in memory about their runs has to go, or be read again.
+    case ownershipChanged
     /// A queue has other settings, or a slot of its limit is free.
     indirect case queueChanged(Namespace.Number, QueueKind, String)
     /// The tasks of these queues go to other versions.
@@ -80,6 +83,8 @@ public enum ExecutionRejection: Error, Equatable, Sendable {
     /// A run without a workflow has the id, and the policies of the start forbid another one.
     case standaloneExists(RunKind, runID: String, startRequestID: String)
     case namespaceNotFound(String)
+    /// The group does not own the namespace: a split has frozen it, or another group may have it.
+    case moved
     case namespaceExists(String)
     case endpointExists(String)
     case namespaceDeprecated(String)

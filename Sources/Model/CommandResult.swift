@@ -62,6 +62,8 @@ public enum CommandRejection: Error, Equatable, Sendable {
     case quotaReached(String)
     /// The workflow id has a held run, or an import has closed its namespace.
     case unavailable(String)
+    /// A split has frozen the namespace, or another group has it.
+    case moved
     /// The origin is an earlier life of its node, or older than what is remembered of it.
     case superseded
     case invalid(String)
@@ -95,6 +97,7 @@ extension CommandRejection: CustomStringConvertible {
         case .unknownTimer(let position): "the run has no timer at position \(position)"
         case .timerNotDue(let fireAt): "the timer fires at \(fireAt) ms"
         case .limitExceeded(let limit, let value, let max): "\(value) \(limit.rawValue); at most \(max) are allowed"
+        case .moved: "the namespace is moving to another group, or has moved: try again"
         case .superseded: "the proposal is from an earlier life of its node, or too old"
         case .invalid(let reason), .quotaReached(let reason), .unavailable(let reason): reason
         }

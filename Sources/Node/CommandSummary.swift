@@ -100,6 +100,8 @@ package struct CommandSummary {
         case .advanceSchedule(let command): concerns(command.scheduleID)
         case .configureQueue(let command): concerns(command.request.taskQueue)
         case .endBatch(let command): concerns(command.jobID)
+        case .split(let command): (namespace, target) = ("", "group \(command.plan)")
+        case .endSplit(let command): (namespace, target) = ("", "group \(command.plan)")
         case .limitNamespace, .expireRuns: concerns(namespace)
         case .registerNamespace(let command):
             concerns(command.record.name)

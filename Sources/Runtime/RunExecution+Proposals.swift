@@ -68,7 +68,7 @@ extension RunExecution {
         case .staleEpoch, .runEnded, .unknownRun, .runStalled:
             runtime.lost(self)
             return .settled
-        case .superseded, .quotaReached, .unavailable, .limitExceeded(.stateByteCount, _, _),
+        case .superseded, .quotaReached, .unavailable, .moved, .limitExceeded(.stateByteCount, _, _),
             .limitExceeded(.runningCount, _, _):
             return .again
         case .positionConflict, .limitExceeded, .invalid, .alreadyExists, .alreadyEnded, .unknownTimer, .timerNotDue:

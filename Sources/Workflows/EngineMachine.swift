@@ -310,7 +310,7 @@ package final class EngineMachine: StateMachine {
             loaded.fence = try FenceTable.load(from: stored.database)
             loaded.handOuts = try HandOut.read(
                 since: engine.newestMilliseconds &- RecentTasks.keptMilliseconds,
-                of: engine.namespaces.all.map(\.number), in: stored.database)
+                of: engine.namespaces.held.map(\.number), in: stored.database)
             loaded.hasDeletedNamespaces =
                 try stored.database.number("SELECT count(*) FROM namespaces WHERE record IS NULL") > 0
         }

@@ -46,7 +46,7 @@ final class ProposedCommand {
     }
 
     /// Encodes `Command.execution` in one pass over the payloads.
-    fileprivate static func payload(
+    static func payload(
         _ command: ExecutionCommand, offers: [TaskOffer], in namespace: String, by principal: [UInt8]
     ) -> [UInt8] {
         FieldWriter.encode { writer in

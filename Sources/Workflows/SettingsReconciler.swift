@@ -17,7 +17,7 @@ final class SettingsReconciler: GroupService {
     /// Events have it as the id of the namespace `default`. A restored cluster has a new one.
     private var lacksClusterID: Bool {
         let (engine, id) = (machine.engine, group.node.clusterID)
-        return engine.rules.fillsAllFields && !id.isEmpty && engine.namespaces.standard.record.id != id
+        return engine.rules.fillsAllFields && !id.isEmpty && engine.namespaces.defaultID ?? id != id
     }
 
     func reconcile(now: Nanoseconds) {

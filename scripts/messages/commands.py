@@ -18,6 +18,7 @@ from swift import HEADER
 MEMBERS = {
     "var requiredLevel: UInt32": "type(of: command).requiredLevel",
     "var runTarget: Target": "command.runTarget",
+    "var needsNamespace: Bool": "command.needsNamespace",
     "func receivers(from run: Execution) -> [RunName]": "command.receivers(from: run)",
     "func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs)": (
         "command.collectNeeds(in: namespace, of: engine, at: time, &needs)"

@@ -87,7 +87,8 @@ extension ExecutionMachine {
     package func collectNeeds(
         of command: ExecutionCommand, in name: String, at milliseconds: Int64, _ needs: inout Needs
     ) {
-        guard rules.readsStore, !cache.isComplete, let namespace = namespaces[name],
+        guard rules.readsStore, !cache.isComplete,
+            let namespace = namespaces[name] ?? (name.isEmpty && !command.needsNamespace ? namespaces.standard : nil),
             let target = command.runTarget.name(in: namespace.number)
         else { return }
         let time = max(milliseconds, newestMilliseconds)

@@ -52,7 +52,13 @@ extension ExecutionMachine {
     /// Nil for those that were deleted.
     package func takeChangedNamespaces() -> [(number: Namespace.Number, record: NamespaceRecord?)] {
         defer { namespaces.changed = [] }
-        return namespaces.changed.ordered().map { ($0, namespaces[number: $0]?.record) }
+        return namespaces.changed.ordered().map { ($0, namespaces[held: $0]?.record) }
+    }
+
+    /// Nil for those that were removed.
+    package func takeChangedStubs() -> [(number: Namespace.Number, record: NamespaceRecord?)] {
+        defer { namespaces.stubs.changed = [] }
+        return namespaces.stubs.changed.ordered().map { ($0, namespaces.stubs[number: $0]) }
     }
 
     /// - Parameter deletedCounts: of the ended runs that the batch has deleted.
@@ -87,7 +93,7 @@ extension ExecutionMachine {
     package var storedState: MachineState {
         MachineState(
             level: rules.level, highestNamespace: namespaces.highestNumber, newestForgotten: remembered.newestForgotten,
-            rewoundIndex: rewoundIndex)
+            rewoundIndex: rewoundIndex, split: split, origins: origins, lacksDefault: namespaces.standard.isDeleted)
     }
 
     // MARK: - Loading
@@ -98,7 +104,9 @@ extension ExecutionMachine {
         rules = Rules(level: stored.level)
         rewoundIndex = stored.rewoundIndex
         remembered.newestForgotten = stored.newestForgotten
-        namespaces.restore(records, highestNumber: stored.highestNamespace)
+        namespaces.restore(records, highestNumber: stored.highestNamespace, hasDefault: !stored.lacksDefault)
+        (split, origins) = (stored.split, stored.origins)
+        freezeForSplit()
         self.resetPieces = ResetPieces(all: resetPieces)
     }
 
@@ -106,15 +114,15 @@ extension ExecutionMachine {
     package func restore(_ totals: StoredTotals, remembering runs: [Execution]) {
         cache.isComplete = totals.runningCounts.isEmpty && totals.endedCounts.isEmpty
         for (number, count) in totals.runningCounts {
-            guard let namespace = namespaces[number: number] else { continue }
+            guard let namespace = namespaces[held: number] else { continue }
             namespace.runningCount = count
             runningCount += count
         }
-        for (number, count) in totals.byteCounts { namespaces[number: number]?.storedByteCount = count }
+        for (number, count) in totals.byteCounts { namespaces[held: number]?.storedByteCount = count }
         (endedCounts, firstUncachedDeadline) = (totals.endedCounts, totals.firstDeadline)
         namespaces.didPurge(leaving: totals.oldestEnds)
         for (number, slot, isOfRuns, count) in totals.slots {
-            namespaces[number: number]?.slotCounts.add(count, to: slot, isOfRuns: isOfRuns)
+            namespaces[held: number]?.slotCounts.add(count, to: slot, isOfRuns: isOfRuns)
         }
         for (run, owner) in totals.owners { owners.insert(run, of: owner) }
         for run in runs { take(run, isNewest: true) }
@@ -140,9 +148,10 @@ extension ExecutionMachine {
     }
 
     private func take(_ run: Execution, isNewest: Bool) {
-        run.namespace = namespaces[number: run.state.namespace]
+        run.namespace = namespaces[held: run.state.namespace]
         run.reduceParts((), Parts.Fetch())
-        cache.insert(run, isNewest: isNewest, isGone: rules.readsStore && !exists(run, at: newestMilliseconds))
+        cache.insert(
+            run, isNewest: isNewest, isGone: rules.readsStore && !exists(run, at: newestMilliseconds) && !isFrozen(run))
         noteDeadline(of: run)
     }
 

@@ -17,7 +17,7 @@ extension ExecutionMachine {
         }
         let byteCount = new.encoded().count
         let added = byteCount - (old?.encoded().count ?? 0)
-        let total = namespaces.all.reduce(added) { $0 + ($1.deployments?.byteCount ?? 0) }
+        let total = namespaces.held.reduce(added) { $0 + ($1.deployments?.byteCount ?? 0) }
         guard added > 0, byteCount > Deployments.recordByteCountMax || total > Deployments.byteCountMax else { return }
         throw .precondition(
             "worker deployment '\(new.name)' cannot grow: it may have \(Deployments.recordByteCountMax) bytes, and all of a "

@@ -78,6 +78,8 @@ extension ExecutionCommand {
         case .holdRun(let command): type(of: command).requiredLevel
         case .releaseRun(let command): type(of: command).requiredLevel
         case .discardRun(let command): type(of: command).requiredLevel
+        case .split(let command): type(of: command).requiredLevel
+        case .endSplit(let command): type(of: command).requiredLevel
         }
     }
     var runTarget: Target {
@@ -153,6 +155,85 @@ extension ExecutionCommand {
         case .holdRun(let command): command.runTarget
         case .releaseRun(let command): command.runTarget
         case .discardRun(let command): command.runTarget
+        case .split(let command): command.runTarget
+        case .endSplit(let command): command.runTarget
+        }
+    }
+    var needsNamespace: Bool {
+        switch self {
+        case .start(let command): command.needsNamespace
+        case .signal(let command): command.needsNamespace
+        case .cancel(let command): command.needsNamespace
+        case .terminate(let command): command.needsNamespace
+        case .startWorkflowTask(let command): command.needsNamespace
+        case .returnWorkflowTask(let command): command.needsNamespace
+        case .completeWorkflowTask(let command): command.needsNamespace
+        case .failWorkflowTask(let command): command.needsNamespace
+        case .startActivity(let command): command.needsNamespace
+        case .returnActivity(let command): command.needsNamespace
+        case .endActivity(let command): command.needsNamespace
+        case .heartbeat(let command): command.needsNamespace
+        case .advance(let command): command.needsNamespace
+        case .searchAttributes(let command): command.needsNamespace
+        case .update(let command): command.needsNamespace
+        case .reset(let command): command.needsNamespace
+        case .pauseActivity(let command): command.needsNamespace
+        case .unpauseActivity(let command): command.needsNamespace
+        case .resetActivity(let command): command.needsNamespace
+        case .activityOptions(let command): command.needsNamespace
+        case .reclaimTask(let command): command.needsNamespace
+        case .adoptFunctions(let command): command.needsNamespace
+        case .resetPiece(let command): command.needsNamespace
+        case .resetStickyQueue(let command): command.needsNamespace
+        case .raiseLevel(let command): command.needsNamespace
+        case .announceQuery(let command): command.needsNamespace
+        case .registerNamespace(let command): command.needsNamespace
+        case .updateNamespace(let command): command.needsNamespace
+        case .deleteNamespace(let command): command.needsNamespace
+        case .delete(let command): command.needsNamespace
+        case .park(let command): command.needsNamespace
+        case .createSchedule(let command): command.needsNamespace
+        case .updateSchedule(let command): command.needsNamespace
+        case .patchSchedule(let command): command.needsNamespace
+        case .deleteSchedule(let command): command.needsNamespace
+        case .advanceSchedule(let command): command.needsNamespace
+        case .timeZone(let command): command.needsNamespace
+        case .pause(let command): command.needsNamespace
+        case .unpause(let command): command.needsNamespace
+        case .startStandaloneOperation(let command): command.needsNamespace
+        case .cancelStandaloneOperation(let command): command.needsNamespace
+        case .terminateStandaloneOperation(let command): command.needsNamespace
+        case .deleteStandaloneOperation(let command): command.needsNamespace
+        case .putEndpoint(let command): command.needsNamespace
+        case .deleteEndpoint(let command): command.needsNamespace
+        case .endNexusAttempt(let command): command.needsNamespace
+        case .completeOperation(let command): command.needsNamespace
+        case .resendCallbacks(let command): command.needsNamespace
+        case .startStandaloneActivity(let command): command.needsNamespace
+        case .cancelStandaloneActivity(let command): command.needsNamespace
+        case .terminateStandaloneActivity(let command): command.needsNamespace
+        case .deleteStandaloneActivity(let command): command.needsNamespace
+        case .deployment(let command): command.needsNamespace
+        case .runOptions(let command): command.needsNamespace
+        case .configureQueue(let command): command.needsNamespace
+        case .admit(let command): command.needsNamespace
+        case .endCount(let command): command.needsNamespace
+        case .startBatch(let command): command.needsNamespace
+        case .batchStep(let command): command.needsNamespace
+        case .endBatch(let command): command.needsNamespace
+        case .reportTrouble(let command): command.needsNamespace
+        case .expireRuns(let command): command.needsNamespace
+        case .limitNamespace(let command): command.needsNamespace
+        case .importSchedule(let command): command.needsNamespace
+        case .beginImport(let command): command.needsNamespace
+        case .updateImport(let command): command.needsNamespace
+        case .importRun(let command): command.needsNamespace
+        case .markRun(let command): command.needsNamespace
+        case .holdRun(let command): command.needsNamespace
+        case .releaseRun(let command): command.needsNamespace
+        case .discardRun(let command): command.needsNamespace
+        case .split(let command): command.needsNamespace
+        case .endSplit(let command): command.needsNamespace
         }
     }
     func receivers(from run: Execution) -> [RunName] {
@@ -228,6 +309,8 @@ extension ExecutionCommand {
         case .holdRun(let command): command.receivers(from: run)
         case .releaseRun(let command): command.receivers(from: run)
         case .discardRun(let command): command.receivers(from: run)
+        case .split(let command): command.receivers(from: run)
+        case .endSplit(let command): command.receivers(from: run)
         }
     }
     func collectNeeds(in namespace: Namespace, of engine: ExecutionMachine, at time: Int64, _ needs: inout Needs) {
@@ -303,6 +386,8 @@ extension ExecutionCommand {
         case .holdRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .releaseRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         case .discardRun(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .split(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
+        case .endSplit(let command): command.collectNeeds(in: namespace, of: engine, at: time, &needs)
         }
     }
     package var expectedTasks: ExpectedTasks {
@@ -378,6 +463,8 @@ extension ExecutionCommand {
         case .holdRun(let command): command.expectedTasks
         case .releaseRun(let command): command.expectedTasks
         case .discardRun(let command): command.expectedTasks
+        case .split(let command): command.expectedTasks
+        case .endSplit(let command): command.expectedTasks
         }
     }
     package var isStoredAtOnce: Bool {
@@ -453,6 +540,8 @@ extension ExecutionCommand {
         case .holdRun(let command): command.isStoredAtOnce
         case .releaseRun(let command): command.isStoredAtOnce
         case .discardRun(let command): command.isStoredAtOnce
+        case .split(let command): command.isStoredAtOnce
+        case .endSplit(let command): command.isStoredAtOnce
         }
     }
     package var freesSpace: Bool {
@@ -528,6 +617,8 @@ extension ExecutionCommand {
         case .holdRun(let command): command.freesSpace
         case .releaseRun(let command): command.freesSpace
         case .discardRun(let command): command.freesSpace
+        case .split(let command): command.freesSpace
+        case .endSplit(let command): command.freesSpace
         }
     }
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
@@ -603,6 +694,8 @@ extension ExecutionCommand {
         case .holdRun(let command): try command.apply(in: engine, &change)
         case .releaseRun(let command): try command.apply(in: engine, &change)
         case .discardRun(let command): try command.apply(in: engine, &change)
+        case .split(let command): try command.apply(in: engine, &change)
+        case .endSplit(let command): try command.apply(in: engine, &change)
         }
     }
     @inlinable package static func start(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, signal: Temporal.SignalWorkflowExecutionRequest? = nil, update: Temporal.UpdateWorkflowExecutionRequest? = nil, parent: ParentExecution? = nil, former: FormerRun? = nil, function: FunctionState? = nil, outcome: ScheduleOutcome? = nil) -> Self {
@@ -817,5 +910,11 @@ extension ExecutionCommand {
     }
     @inlinable package static func discardRun(execution: Temporal.WorkflowExecution, importID: String = "") -> Self {
         .discardRun(.init(execution: execution, importID: importID))
+    }
+    @inlinable package static func split(plan: GroupID = 0, founders: [NodeID] = [], namespaces: [NamespaceRecord] = []) -> Self {
+        .split(.init(plan: plan, founders: founders, namespaces: namespaces))
+    }
+    @inlinable package static func endSplit(plan: GroupID = 0, isCommitted: Bool = false, namespaces: [NamespaceRecord] = []) -> Self {
+        .endSplit(.init(plan: plan, isCommitted: isCommitted, namespaces: namespaces))
     }
 }

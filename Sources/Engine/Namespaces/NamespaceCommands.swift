@@ -1,6 +1,6 @@
 import RaftoralEngineMessages
 
-extension ExecutionCommand.RegisterNamespace: RulesLevelCommand, RunlessCommand {
+extension ExecutionCommand.RegisterNamespace: RulesLevelCommand, GroupCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.namespaces.register(record)
         return .done
@@ -32,15 +32,26 @@ extension ExecutionCommand.DeleteNamespace: AnyLevelCommand, RunlessCommand {
         }
         guard self.id == engine.scope.record.id else { throw .namespaceNotFound(engine.scope.name) }
         try engine.endpoints.requireNoTarget(in: engine.scope)
-        engine.namespaces.remove(engine.scope)
-        engine.scheduler?.didDelete(engine.scope)
-        engine.deploymentChanges.deletedNamespaces.append(engine.scope.number)
-        engine.runningCount -= engine.scope.runningCount
-        let functions = engine.cache.unorderedRuns.filter {
-            $0.namespace === engine.scope && $0.isSwiftWorkflow && $0.isRunning
-        }
-        engine.functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }
-        change.effects.append(.namespaceDeleted(engine.scope.number))
+        engine.drop([engine.scope], &change)
         return .done
+    }
+}
+
+extension ExecutionMachine {
+    /// Removes namespaces that were deleted or have moved. The batches of the store delete their runs little by little.
+    func drop(_ dropped: [Namespace], _ change: inout Change) {
+        let numbers = Set(dropped.map(\.number))
+        for namespace in dropped where !namespace.isDeleted {
+            namespaces.remove(namespace)
+            scheduler?.didDelete(namespace)
+            deploymentChanges.deletedNamespaces.append(namespace.number)
+            runningCount -= namespace.runningCount
+            change.effects.append(.namespaceDeleted(namespace.number))
+        }
+        namespaces.schedulePurge()
+        let functions = cache.unorderedRuns.filter {
+            $0.isSwiftWorkflow && $0.isRunning && numbers.contains($0.state.namespace)
+        }
+        functionEffects += functions.map(\.id).ordered().map { .forgotten($0) }
     }
 }

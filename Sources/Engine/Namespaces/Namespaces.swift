@@ -7,7 +7,10 @@ public final class Namespace {
 
     /// The replicated part.
     public internal(set) var record: NamespaceRecord
+    /// It was deleted, or has moved to another group.
     public internal(set) var isDeleted = false
+    /// False once it is deleted, and while a split has frozen it. The group leaves its runs alone then.
+    package fileprivate(set) var isOwned = true
     public internal(set) var runningCount = 0
     /// No ended run of this node's store or cache has ended earlier; nil when there is none.
     var oldestEndMilliseconds: Int64?
@@ -38,6 +41,7 @@ public final class Namespace {
 
     public var number: Number { record.number }
     public var name: String { record.name }
+    package var isFrozen: Bool { !isOwned && !isDeleted }
 
     /// Runs that ended before this time count as absent, whether or not the store has deleted them yet.
     public func expiry(at milliseconds: Int64) -> Int64 {
@@ -54,17 +58,21 @@ public final class Namespace {
     }
 }
 
-/// The namespaces of a group.
+/// The namespaces of a group. Lookups and lists have only those that it owns, unless they say otherwise.
 public final class Namespaces {
     /// Namespaces of a cluster.
     static let countMax = 10_000
     /// The description, the address and the data of one namespace.
     static let textByteCountMax = 8 << 10
 
+    /// The namespace `default`. In a group that does not have it, it is empty and counts as deleted.
     public let standard = Namespace(NamespaceRecord(name: defaultNamespace))
     private var byName: [UTF8Key: Namespace] = [:]
     private var byNumber: [Namespace.Number: Namespace] = [:]
-    private(set) var highestNumber: Namespace.Number = 0
+    private var frozen: [Namespace.Number: Namespace] = [:]
+    private var frozenNames: Set<UTF8Key> = []
+    package internal(set) var stubs = NamespaceStubs()
+    var highestNumber: Namespace.Number = 0
     /// The namespaces that have changed since the last batch.
     var changed: Set<Namespace.Number> = []
     /// False saves the leader from looking for limits whose runs are being counted. Not replicated.
@@ -74,14 +82,34 @@ public final class Namespaces {
     /// The namespaces for which an admin has set a quota or a limit, in the order of their numbers.
     package private(set) var limited: [Namespace] = []
 
-    init() { insert(standard) }
+    init(hasDefault: Bool = true) { if hasDefault { insert(standard) } else { discard(standard) } }
 
     /// The empty name is that of the default namespace.
     public subscript(name: String) -> Namespace? {
-        name.isEmpty || name.isExactly(defaultNamespace) ? standard : byName[UTF8Key(name)]
+        name.isEmpty || name.isExactly(defaultNamespace) ? self[number: 0] : byName[UTF8Key(name)]
     }
 
-    public subscript(number number: Namespace.Number) -> Namespace? { number == 0 ? standard : byNumber[number] }
+    public subscript(number number: Namespace.Number) -> Namespace? {
+        number != 0 ? byNumber[number] : standard.isOwned ? standard : nil
+    }
+
+    /// Also finds a frozen namespace, whose state the group has to keep.
+    package subscript(held number: Namespace.Number) -> Namespace? { self[number: number] ?? frozen[number] }
+
+    /// The owned and the frozen ones, in the order of their numbers.
+    package var held: [Namespace] { (Array(byNumber.values) + frozen.values).ordered { $0.number < $1.number } }
+
+    /// Only in group 1 does `unknown` mean that the cluster has no such namespace.
+    package func standing(of name: String) -> NamespaceStanding {
+        if self[name] != nil { return .owned }
+        if frozenNames.contains(UTF8Key(name.isEmpty ? defaultNamespace : name)) { return .frozen }
+        return name.isEmpty || name.isExactly(defaultNamespace) || stubs[name] != nil ? .elsewhere : .unknown
+    }
+
+    package func standing(of number: Namespace.Number) -> NamespaceStanding {
+        if let namespace = self[held: number] { return namespace.isOwned ? .owned : .frozen }
+        return number == 0 || stubs[number: number] != nil ? .elsewhere : .unknown
+    }
 
     /// In the order of their numbers.
     public var all: [Namespace] { byNumber.values.ordered { $0.number < $1.number } }
@@ -95,13 +123,19 @@ public final class Namespaces {
     }
 
     private func insert(_ namespace: Namespace) {
+        (namespace.isOwned, namespace.isDeleted) = (true, false)
         byName[UTF8Key(namespace.name)] = namespace
         byNumber[namespace.number] = namespace
     }
 
-    func restore(_ records: [NamespaceRecord], highestNumber: Namespace.Number) {
+    func restore(_ records: [NamespaceRecord], highestNumber: Namespace.Number, hasDefault: Bool = true) {
         self.highestNumber = highestNumber
-        for record in records { if record.number == 0 { standard.record = record } else { insert(Namespace(record)) } }
+        if hasDefault { insert(standard) } else { discard(standard) }
+        for record in records where !record.isStub {
+            if record.number == 0 { standard.record = record } else { insert(Namespace(record)) }
+        }
+        for record in records where record.isStub { stubs.put(record) }
+        stubs.changed = []
         standard.exportsRuns = standard.record.coldStorage?.isOn == true
         for namespace in byNumber.values {
             namespace.settingsByteCount = namespace.record.queues.reduce(0) { $0 + $1.encoded().count }
@@ -121,10 +155,11 @@ public final class Namespaces {
     }
 
     func register(_ record: NamespaceRecord) throws(ExecutionRejection) {
-        guard self[record.name] == nil else { throw .namespaceExists(record.name) }
-        guard byNumber.count < Self.countMax, highestNumber < RunSection.highestNamespace else {
+        guard standing(of: record.name) == .unknown else { throw .namespaceExists(record.name) }
+        let count = byNumber.count + frozen.count + stubs.count
+        guard count < Self.countMax, highestNumber < RunSection.highestNamespace else {
             throw .precondition(
-                "the cluster has \(byNumber.count) namespaces, which is all that it may have: delete one")
+                "the cluster has \(count) namespaces, which is all that it may have: delete one")
         }
         var record = try Self.checked(record)
         highestNumber += 1
@@ -165,10 +200,53 @@ public final class Namespaces {
     }
 
     func remove(_ namespace: Namespace) {
-        namespace.isDeleted = true
+        discard(namespace)
         limited.removeAll { $0 === namespace }
-        (byName[UTF8Key(namespace.name)], byNumber[namespace.number]) = (nil, nil)
         changed.insert(namespace.number)
+    }
+
+    private func discard(_ namespace: Namespace) {
+        disown(namespace)
+        (namespace.isDeleted, frozen[namespace.number]) = (true, nil)
+        frozenNames.remove(UTF8Key(namespace.name))
+        // It stays the scope of entries without a namespace, and has to be the same after a restart.
+        if namespace === standard { standard.record = NamespaceRecord(name: defaultNamespace) }
+    }
+
+    private func disown(_ namespace: Namespace) {
+        namespace.isOwned = false
+        (byName[UTF8Key(namespace.name)], byNumber[namespace.number]) = (nil, nil)
+    }
+
+    /// The id of `default`; nil if this group neither owns it nor has its stub.
+    package var defaultID: String? { (self[number: 0]?.record ?? stubs[number: 0])?.id }
+
+    func setDefaultID(_ id: String) {
+        if standard.isOwned {
+            standard.record.id = id
+            changed.insert(standard.number)
+        } else if var stub = stubs[number: 0] {
+            stub.id = id
+            stubs.put(stub)
+        }
+    }
+
+    // MARK: - Splits
+
+    func freeze(_ numbers: [Namespace.Number]) {
+        for namespace in numbers.compactMap({ byNumber[$0] }) {
+            disown(namespace)
+            frozen[namespace.number] = namespace
+            frozenNames.insert(UTF8Key(namespace.name))
+        }
+        limited.removeAll { !$0.isOwned }
+        schedulePurge()
+    }
+
+    func thaw() {
+        for namespace in frozen.values { insert(namespace) }
+        (frozen, frozenNames, mayBeCounting) = ([:], [], true)
+        limited = all.filter { !$0.record.limits.isEmpty }
         schedulePurge()
     }
 
@@ -185,7 +263,7 @@ public final class Namespaces {
     package func didPurge(leaving oldestEnds: [Namespace.Number: Int64?]) {
         guard !oldestEnds.isEmpty else { return }
         for (number, oldest) in oldestEnds {
-            guard let namespace = self[number: number] else { continue }
+            guard let namespace = self[held: number] else { continue }
             let end = min(oldest ?? .max, namespace.oldestUnseenEndMilliseconds)
             namespace.oldestEndMilliseconds = end == .max ? nil : end
         }
@@ -218,13 +296,31 @@ extension ExecutionMachine {
         namespace !== namespaces.standard && (try? endpoints.requireNoTarget(in: namespace)) != nil
     }
 
+    /// Whether the caller has to ask again, or another group. Only group 1 can tell that the cluster has no such namespace.
+    package func hasMoved(_ name: String) -> Bool { hasMoved(namespaces.standing(of: name)) }
+    package func hasMoved(_ number: Namespace.Number) -> Bool { hasMoved(namespaces.standing(of: number)) }
+
+    private func hasMoved(_ standing: NamespaceStanding) -> Bool {
+        standing != .owned && (standing != .unknown || group != .firstWorkflows)
+    }
+
     /// Whether entries and callers can find the run at this time. One that has messages for others stays until they are delivered.
     package func exists(_ run: Execution, at milliseconds: Int64) -> Bool {
         exists(run, in: run.namespace, at: milliseconds)
     }
 
     package func exists(_ run: Execution, in namespace: Namespace?, at milliseconds: Int64) -> Bool {
-        guard let namespace, !namespace.isDeleted else { return false }
+        guard let namespace, namespace.isOwned else { return false }
+        return keeps(run, in: namespace, at: milliseconds)
+    }
+
+    /// Whether entries would find the run if a split had not frozen it.
+    package func isFrozen(_ run: Execution) -> Bool {
+        run.namespace.map { $0.isFrozen && keeps(run, in: $0, at: newestMilliseconds) } ?? false
+    }
+
+    @inline(__always)
+    private func keeps(_ run: Execution, in namespace: Namespace, at milliseconds: Int64) -> Bool {
         if run.isRunning { return true }
         let isRetained = !run.state.isDeleted && run.state.closedMilliseconds >= namespace.expiry(at: milliseconds)
         return isRetained || run.state.hasWorkAfterEnd

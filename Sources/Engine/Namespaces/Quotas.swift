@@ -55,13 +55,13 @@ extension ExecutionMachine {
     /// Takes the size of the histories that a batch has deleted.
     package func didFree(_ byteCounts: [Namespace.Number: Int64]) {
         guard !injectedBugs.keepsDeletedBytes else { return }
-        for (number, byteCount) in byteCounts { namespaces[number: number]?.storedByteCount -= byteCount }
+        for (number, byteCount) in byteCounts { namespaces[held: number]?.storedByteCount -= byteCount }
     }
 
     /// For the simulator: the size of the histories that the store has if this node's figures are right. It is nil during a batch.
     package var expectedStoredByteCounts: [Namespace.Number: Int64]? {
         guard !cache.isWriting else { return nil }
-        var counts = Dictionary(uniqueKeysWithValues: namespaces.all.map { ($0.number, $0.storedByteCount) })
+        var counts = Dictionary(uniqueKeysWithValues: namespaces.held.map { ($0.number, $0.storedByteCount) })
         for run in cache.unorderedRuns where run.cached.isChanged {
             counts[run.state.namespace]? -= Int64(run.history.suffix(from: run.storedEventCount + 1).bytes.count)
         }

@@ -1,13 +1,13 @@
 import RaftoralEngineMessages
 
-extension ExecutionCommand.PutEndpoint: RulesLevelCommand, RunlessCommand {
+extension ExecutionCommand.PutEndpoint: RulesLevelCommand, GroupCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.endpoints.apply(self, engine.namespaces, at: change.now)
         return .done
     }
 }
 
-extension ExecutionCommand.DeleteEndpoint: AnyLevelCommand, RunlessCommand {
+extension ExecutionCommand.DeleteEndpoint: AnyLevelCommand, GroupCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.endpoints.apply(self)
         return .done

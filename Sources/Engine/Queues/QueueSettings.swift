@@ -131,7 +131,7 @@ extension QueueSettings {
         guard config.fairnessWeightOverrides.count <= QueueSettings.weightCountMax else {
             throw .invalid("a task queue may have \(QueueSettings.weightCountMax) fairness weights: unset some")
         }
-        let byteCount = engine.namespaces.all.reduce(addedByteCount) { $0 + $1.settingsByteCount }
+        let byteCount = engine.namespaces.held.reduce(addedByteCount) { $0 + $1.settingsByteCount }
         guard queues.count <= QueueSettings.countMax, byteCount <= QueueSettings.byteCountMax else {
             throw .precondition(
                 "'\(name)' gets no settings: a namespace may have them for \(QueueSettings.countMax) queues and types, "

@@ -24,7 +24,7 @@ extension ExecutionCommand.Reset: AnyLevelCommand {
     }
 }
 
-extension ExecutionCommand.ResetPiece: AnyLevelCommand, RunlessCommand {
+extension ExecutionCommand.ResetPiece: AnyLevelCommand, GroupCommand {
     func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
         try engine.resetPieces.add(self, change)
         return .done

@@ -130,7 +130,7 @@ struct Resets {
     {
         var brought = brought.compactMap { run in
             try? Execution(
-                of: ExecutionState(stored: run.state), id: RunID(group: engine.group, index: run.run),
+                of: ExecutionState(stored: run.state), id: engine.runID(at: run.run),
                 history: run.history)
         }[...]
         if engine.rules.readsStore {

@@ -1,9 +1,8 @@
 import RaftoralBase
 import RaftoralEngineMessages
 
-extension ExecutionCommand.RaiseLevel: EngineCommand {
+extension ExecutionCommand.RaiseLevel: GroupCommand {
     static let requiredLevel = Rules.anyLevel
-    var runTarget: Target { .none }
     var isStoredAtOnce: Bool { true }
     var freesSpace: Bool { true }
 
@@ -11,10 +10,7 @@ extension ExecutionCommand.RaiseLevel: EngineCommand {
         let readStore = engine.rules.readsStore
         engine.rules = Rules(level: max(engine.rules.level, level))
         if engine.rules.readsStore, !readStore { engine.rememberAllRuns() }
-        if engine.rules.fillsAllFields, !clusterID.isEmpty {
-            engine.namespaces.standard.record.id = clusterID
-            engine.namespaces.changed.insert(engine.namespaces.standard.number)
-        }
+        if engine.rules.fillsAllFields, !clusterID.isEmpty { engine.namespaces.setDefaultID(clusterID) }
         return .done
     }
 }

@@ -7,7 +7,7 @@ extension ExecutionMachine {
         }
         // The totals also count the runs that only the store has.
         guard cache.isComplete else { return nil }
-        for namespace in namespaces.all {
+        for namespace in namespaces.held {
             var (running, slots, versions) = (0, SlotCounts(), [VersionUse: Int]())
             for run in cache.unorderedRuns where run.namespace === namespace && (run.isRunning || run.state.keepsSlots)
             {

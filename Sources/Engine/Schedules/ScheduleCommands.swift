@@ -32,6 +32,6 @@ extension ExecutionCommand.ImportSchedule: SchedulerCommand {
     }
 }
 
-extension ExecutionCommand.TimeZone: SchedulerCommand, RunlessCommand {
+extension ExecutionCommand.TimeZone: SchedulerCommand, GroupCommand {
     var command: ExecutionCommand { .timeZone(self) }
 }

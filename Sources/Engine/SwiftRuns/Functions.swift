@@ -89,7 +89,7 @@ struct SwiftCommands {
         }
         if engine.rules.obeysAllFields, let options = start.options {
             let run = try begin(ExecutionCommand.Start(start, change), with: options, &change)
-            return .started(RunID(group: engine.group, index: run), workflowID: start.workflowID)
+            return .started(engine.runID(at: run), workflowID: start.workflowID)
         }
         if let last = engine.lookUp(workflowID: start.workflowID), last.isRunning { throw .alreadyExists(last.id) }
         if let other = engine.formerRuns?.runningRun(workflowID: start.workflowID) { throw .alreadyExists(other) }
@@ -136,7 +136,7 @@ struct SwiftCommands {
     }
 
     private func running(_ id: RunID) throws(CommandRejection) -> (run: Execution, function: WorkflowRun) {
-        guard id.group == engine.group, let run = engine.lookUp(.index(id.index)), let function = run.function else {
+        guard let run = engine.lookUp(.index(id.index)), run.id == id, let function = run.function else {
             throw .unknownRun(id)
         }
         guard run.isRunning else { throw .runEnded(id, function.status) }

@@ -33,6 +33,8 @@ struct RunOwners {
     }
 
     private var byNode: [NodeID: [Runs]] = [:]
+    /// Frozen runs that a search has come across. They would fill each of its batches.
+    private var frozen: [(run: LogIndex, owner: RunOwner)] = []
 
     /// In order.
     var nodes: [NodeID] { byNode.keys.ordered() }
@@ -60,6 +62,14 @@ struct RunOwners {
         for owned in byNode[node] ?? [] { remove(run, of: RunOwner(node: node, incarnation: owned.incarnation)) }
     }
 
+    mutating func freeze(_ run: LogIndex, of owner: RunOwner) { frozen.append((run, owner)) }
+    mutating func dropFrozen() { frozen = [] }
+
+    mutating func thaw() {
+        for (run, owner) in frozen { insert(run, of: owner) }
+        frozen = []
+    }
+
     private func place(_ owner: RunOwner) -> Int? {
         byNode[owner.node]?.firstIndex { $0.incarnation == owner.incarnation }
     }
@@ -83,15 +93,22 @@ extension ExecutionMachine {
     public var functionOwners: [NodeID] { owners.nodes }
 
     /// Nil also when the run is only in the store.
-    public func function(_ id: RunID) -> WorkflowRun? { id.group == group ? run(id.index)?.function : nil }
+    public func function(_ id: RunID) -> WorkflowRun? {
+        guard let run = run(id.index), run.id == id else { return nil }
+        return run.function
+    }
 
     /// The runs that need this node, in the incarnations that are asked for.
     public func functions(
         ownedBy node: NodeID, limit: Int = .max, where isAsked: (Incarnation) -> Bool = { _ in true }
     ) -> [RunID] {
-        owners.runs(of: node, limit: limit, where: isAsked).map { RunID(group: group, index: $0) }
+        owners.runs(of: node, limit: limit, where: isAsked).map(runID(at:))
     }
 
-    /// The run has gone with its namespace.
-    package func dropOwner(of id: RunID, _ node: NodeID) { owners.remove(id.index, of: node) }
+    /// The run has gone with its namespace, or is frozen.
+    package func dropOwner(of id: RunID, _ node: NodeID) {
+        owners.remove(id.index, of: node)
+        guard let run = cache[id.index], isFrozen(run), let owner = run.swift.activeOwner else { return }
+        owners.freeze(id.index, of: owner)
+    }
 }

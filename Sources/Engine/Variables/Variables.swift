@@ -75,6 +75,13 @@ public final class Variables {
         changedKeys.insert(UTF8Key(key))
     }
 
+    /// The variables stay in group 1 when another group splits from it.
+    func removeAll() {
+        changedKeys.formUnion(values.keys)
+        (values, byteCount) = ([:], 0)
+        requests = (try? RequestLedger(checkedFirst: requests.end)) ?? requests
+    }
+
     // MARK: - Repeated requests
 
     /// The answer that the request got before, or the one that it gets now. Refusals change nothing and are not remembered.

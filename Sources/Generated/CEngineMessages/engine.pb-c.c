@@ -412,6 +412,186 @@ void   raftoral__engine__machine_state__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__machine_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raftoral__engine__split_group__init
+                     (Raftoral__Engine__SplitGroup         *message)
+{
+  static const Raftoral__Engine__SplitGroup init_value = RAFTORAL__ENGINE__SPLIT_GROUP__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__split_group__get_packed_size
+                     (const Raftoral__Engine__SplitGroup *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__split_group__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__split_group__pack
+                     (const Raftoral__Engine__SplitGroup *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__split_group__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__split_group__pack_to_buffer
+                     (const Raftoral__Engine__SplitGroup *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__split_group__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__SplitGroup *
+       raftoral__engine__split_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__SplitGroup *)
+     protobuf_c_message_unpack (&raftoral__engine__split_group__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__split_group__free_unpacked
+                     (Raftoral__Engine__SplitGroup *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__split_group__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__end_split__init
+                     (Raftoral__Engine__EndSplit         *message)
+{
+  static const Raftoral__Engine__EndSplit init_value = RAFTORAL__ENGINE__END_SPLIT__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__end_split__get_packed_size
+                     (const Raftoral__Engine__EndSplit *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__end_split__pack
+                     (const Raftoral__Engine__EndSplit *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__end_split__pack_to_buffer
+                     (const Raftoral__Engine__EndSplit *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__EndSplit *
+       raftoral__engine__end_split__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__EndSplit *)
+     protobuf_c_message_unpack (&raftoral__engine__end_split__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__end_split__free_unpacked
+                     (Raftoral__Engine__EndSplit *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__end_split__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__split_record__init
+                     (Raftoral__Engine__SplitRecord         *message)
+{
+  static const Raftoral__Engine__SplitRecord init_value = RAFTORAL__ENGINE__SPLIT_RECORD__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__split_record__get_packed_size
+                     (const Raftoral__Engine__SplitRecord *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__split_record__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__split_record__pack
+                     (const Raftoral__Engine__SplitRecord *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__split_record__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__split_record__pack_to_buffer
+                     (const Raftoral__Engine__SplitRecord *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__split_record__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__SplitRecord *
+       raftoral__engine__split_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__SplitRecord *)
+     protobuf_c_message_unpack (&raftoral__engine__split_record__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__split_record__free_unpacked
+                     (Raftoral__Engine__SplitRecord *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__split_record__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raftoral__engine__group_origin__init
+                     (Raftoral__Engine__GroupOrigin         *message)
+{
+  static const Raftoral__Engine__GroupOrigin init_value = RAFTORAL__ENGINE__GROUP_ORIGIN__INIT;
+  *message = init_value;
+}
+size_t raftoral__engine__group_origin__get_packed_size
+                     (const Raftoral__Engine__GroupOrigin *message)
+{
+  assert(message->base.descriptor == &raftoral__engine__group_origin__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raftoral__engine__group_origin__pack
+                     (const Raftoral__Engine__GroupOrigin *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raftoral__engine__group_origin__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raftoral__engine__group_origin__pack_to_buffer
+                     (const Raftoral__Engine__GroupOrigin *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raftoral__engine__group_origin__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raftoral__Engine__GroupOrigin *
+       raftoral__engine__group_origin__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raftoral__Engine__GroupOrigin *)
+     protobuf_c_message_unpack (&raftoral__engine__group_origin__descriptor,
+                                allocator, len, data);
+}
+void   raftoral__engine__group_origin__free_unpacked
+                     (Raftoral__Engine__GroupOrigin *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raftoral__engine__group_origin__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raftoral__engine__namespace_record__data_entry__init
                      (Raftoral__Engine__NamespaceRecord__DataEntry         *message)
 {
@@ -3784,7 +3964,7 @@ void   raftoral__engine__pending_timer__free_unpacked
   assert(message->base.descriptor == &raftoral__engine__pending_timer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[71] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field_descriptors[73] =
 {
   {
     "start",
@@ -4638,6 +4818,30 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_command__field
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "split",
+    210,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, split),
+    &raftoral__engine__split_group__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_split",
+    211,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__ExecutionCommand, command_case),
+    offsetof(Raftoral__Engine__ExecutionCommand, end_split),
+    &raftoral__engine__end_split__descriptor,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_command__field_indices_by_name[] = {
   19,   /* field[19] = activity_options */
@@ -4667,6 +4871,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   42,   /* field[42] = end_batch */
   39,   /* field[39] = end_count */
   52,   /* field[52] = end_nexus_attempt */
+  72,   /* field[72] = end_split */
   70,   /* field[70] = expire_runs */
   7,   /* field[7] = fail_workflow_task */
   11,   /* field[11] = heartbeat */
@@ -4695,6 +4900,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   45,   /* field[45] = run_options */
   13,   /* field[13] = search_attributes */
   1,   /* field[1] = signal */
+  71,   /* field[71] = split */
   0,   /* field[0] = start */
   8,   /* field[8] = start_activity */
   40,   /* field[40] = start_batch */
@@ -4712,7 +4918,7 @@ static const unsigned raftoral__engine__execution_command__field_indices_by_name
   27,   /* field[27] = update_namespace */
   32,   /* field[32] = update_schedule */
 };
-static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[12 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_command__number_ranges[13 + 1] =
 {
   { 1, 0 },
   { 40, 37 },
@@ -4726,7 +4932,8 @@ static const ProtobufCIntRange raftoral__engine__execution_command__number_range
   { 180, 62 },
   { 190, 69 },
   { 200, 70 },
-  { 0, 71 }
+  { 210, 71 },
+  { 0, 73 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor =
 {
@@ -4736,10 +4943,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_command__descriptor
   "Raftoral__Engine__ExecutionCommand",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionCommand),
-  71,
+  73,
   raftoral__engine__execution_command__field_descriptors,
   raftoral__engine__execution_command__field_indices_by_name,
-  12,  raftoral__engine__execution_command__number_ranges,
+  13,  raftoral__engine__execution_command__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_command__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5376,7 +5583,7 @@ const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor =
   (ProtobufCMessageInit) raftoral__engine__announce_query__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_descriptors[7] =
 {
   {
     "level",
@@ -5426,18 +5633,58 @@ static const ProtobufCFieldDescriptor raftoral__engine__machine_state__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "split",
+    210,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, split),
+    &raftoral__engine__split_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origins",
+    211,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__MachineState, n_origins),
+    offsetof(Raftoral__Engine__MachineState, origins),
+    &raftoral__engine__group_origin__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lacks_default",
+    212,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__MachineState, lacks_default),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__machine_state__field_indices_by_name[] = {
   1,   /* field[1] = highest_namespace */
+  6,   /* field[6] = lacks_default */
   0,   /* field[0] = level */
   2,   /* field[2] = newest_forgotten */
+  5,   /* field[5] = origins */
   3,   /* field[3] = rewound_index */
+  4,   /* field[4] = split */
 };
-static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[2 + 1] =
+static const ProtobufCIntRange raftoral__engine__machine_state__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 4, 1 },
-  { 0, 4 }
+  { 210, 4 },
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
 {
@@ -5447,11 +5694,280 @@ const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor =
   "Raftoral__Engine__MachineState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__MachineState),
-  4,
+  7,
   raftoral__engine__machine_state__field_descriptors,
   raftoral__engine__machine_state__field_indices_by_name,
-  2,  raftoral__engine__machine_state__number_ranges,
+  3,  raftoral__engine__machine_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__machine_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__split_group__field_descriptors[3] =
+{
+  {
+    "plan",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SplitGroup, plan),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "founders",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__SplitGroup, n_founders),
+    offsetof(Raftoral__Engine__SplitGroup, founders),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__SplitGroup, n_namespaces),
+    offsetof(Raftoral__Engine__SplitGroup, namespaces),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__split_group__field_indices_by_name[] = {
+  1,   /* field[1] = founders */
+  2,   /* field[2] = namespaces */
+  0,   /* field[0] = plan */
+};
+static const ProtobufCIntRange raftoral__engine__split_group__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__split_group__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.SplitGroup",
+  "SplitGroup",
+  "Raftoral__Engine__SplitGroup",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__SplitGroup),
+  3,
+  raftoral__engine__split_group__field_descriptors,
+  raftoral__engine__split_group__field_indices_by_name,
+  1,  raftoral__engine__split_group__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__split_group__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__end_split__field_descriptors[3] =
+{
+  {
+    "plan",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndSplit, plan),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_committed",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__EndSplit, is_committed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raftoral__Engine__EndSplit, n_namespaces),
+    offsetof(Raftoral__Engine__EndSplit, namespaces),
+    &raftoral__engine__namespace_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__end_split__field_indices_by_name[] = {
+  1,   /* field[1] = is_committed */
+  2,   /* field[2] = namespaces */
+  0,   /* field[0] = plan */
+};
+static const ProtobufCIntRange raftoral__engine__end_split__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__end_split__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.EndSplit",
+  "EndSplit",
+  "Raftoral__Engine__EndSplit",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__EndSplit),
+  3,
+  raftoral__engine__end_split__field_descriptors,
+  raftoral__engine__end_split__field_indices_by_name,
+  1,  raftoral__engine__end_split__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__end_split__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__split_record__field_descriptors[5] =
+{
+  {
+    "plan",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SplitRecord, plan),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "phase",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SplitRecord, phase),
+    &raftoral__engine__split_phase__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "source",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__SplitRecord, source),
+    &raftoral__engine__group_origin__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "founders",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raftoral__Engine__SplitRecord, n_founders),
+    offsetof(Raftoral__Engine__SplitRecord, founders),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "namespaces",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Raftoral__Engine__SplitRecord, n_namespaces),
+    offsetof(Raftoral__Engine__SplitRecord, namespaces),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__split_record__field_indices_by_name[] = {
+  3,   /* field[3] = founders */
+  4,   /* field[4] = namespaces */
+  1,   /* field[1] = phase */
+  0,   /* field[0] = plan */
+  2,   /* field[2] = source */
+};
+static const ProtobufCIntRange raftoral__engine__split_record__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__split_record__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.SplitRecord",
+  "SplitRecord",
+  "Raftoral__Engine__SplitRecord",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__SplitRecord),
+  5,
+  raftoral__engine__split_record__field_descriptors,
+  raftoral__engine__split_record__field_indices_by_name,
+  1,  raftoral__engine__split_record__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__split_record__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raftoral__engine__group_origin__field_descriptors[2] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__GroupOrigin, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "split_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__GroupOrigin, split_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raftoral__engine__group_origin__field_indices_by_name[] = {
+  0,   /* field[0] = group_id */
+  1,   /* field[1] = split_index */
+};
+static const ProtobufCIntRange raftoral__engine__group_origin__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raftoral__engine__group_origin__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raftoral.engine.GroupOrigin",
+  "GroupOrigin",
+  "Raftoral__Engine__GroupOrigin",
+  "raftoral.engine",
+  sizeof(Raftoral__Engine__GroupOrigin),
+  2,
+  raftoral__engine__group_origin__field_descriptors,
+  raftoral__engine__group_origin__field_indices_by_name,
+  1,  raftoral__engine__group_origin__number_ranges,
+  (ProtobufCMessageInit) raftoral__engine__group_origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__data_entry__field_descriptors[2] =
@@ -5607,7 +6123,7 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__limits_entr
   (ProtobufCMessageInit) raftoral__engine__namespace_record__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_descriptors[16] =
 {
   {
     "number",
@@ -5789,6 +6305,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__namespace_record__field_
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "group_id",
+    210,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__NamespaceRecord, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__namespace_record__field_indices_by_name[] = {
   14,   /* field[14] = cold_storage */
@@ -5796,6 +6324,7 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   3,   /* field[3] = deprecated */
   4,   /* field[4] = description */
   8,   /* field[8] = expired_milliseconds */
+  15,   /* field[15] = group_id */
   2,   /* field[2] = id */
   13,   /* field[13] = journal */
   11,   /* field[11] = limits */
@@ -5807,13 +6336,14 @@ static const unsigned raftoral__engine__namespace_record__field_indices_by_name[
   7,   /* field[7] = retention_milliseconds */
   9,   /* field[9] = search_attributes */
 };
-static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[4 + 1] =
+static const ProtobufCIntRange raftoral__engine__namespace_record__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 170, 11 },
   { 185, 13 },
   { 200, 14 },
-  { 0, 15 }
+  { 210, 15 },
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor =
 {
@@ -5823,10 +6353,10 @@ const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor 
   "Raftoral__Engine__NamespaceRecord",
   "raftoral.engine",
   sizeof(Raftoral__Engine__NamespaceRecord),
-  15,
+  16,
   raftoral__engine__namespace_record__field_descriptors,
   raftoral__engine__namespace_record__field_indices_by_name,
-  4,  raftoral__engine__namespace_record__number_ranges,
+  5,  raftoral__engine__namespace_record__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__namespace_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -9977,7 +10507,7 @@ const ProtobufCMessageDescriptor raftoral__engine__history_position__descriptor 
   (ProtobufCMessageInit) raftoral__engine__history_position__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[62] =
+static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_descriptors[63] =
 {
   {
     "run_id",
@@ -10723,6 +11253,18 @@ static const ProtobufCFieldDescriptor raftoral__engine__execution_state__field_d
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "group_id",
+    210,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raftoral__Engine__ExecutionState, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raftoral__engine__execution_state__field_indices_by_name[] = {
   39,   /* field[39] = abandoned_activities */
@@ -10748,6 +11290,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   17,   /* field[17] = first_run_id */
   15,   /* field[15] = first_task_milliseconds */
   31,   /* field[31] = function */
+  62,   /* field[62] = group_id */
   57,   /* field[57] = has_corrected_chain */
   30,   /* field[30] = history_byte_count */
   33,   /* field[33] = inherited_signal_count */
@@ -10788,7 +11331,7 @@ static const unsigned raftoral__engine__execution_state__field_indices_by_name[]
   51,   /* field[51] = versioning */
   9,   /* field[9] = workflow_task */
 };
-static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[11 + 1] =
+static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[12 + 1] =
 {
   { 1, 0 },
   { 41, 38 },
@@ -10801,7 +11344,8 @@ static const ProtobufCIntRange raftoral__engine__execution_state__number_ranges[
   { 160, 57 },
   { 170, 60 },
   { 180, 61 },
-  { 0, 62 }
+  { 210, 62 },
+  { 0, 63 }
 };
 const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
 {
@@ -10811,10 +11355,10 @@ const ProtobufCMessageDescriptor raftoral__engine__execution_state__descriptor =
   "Raftoral__Engine__ExecutionState",
   "raftoral.engine",
   sizeof(Raftoral__Engine__ExecutionState),
-  62,
+  63,
   raftoral__engine__execution_state__field_descriptors,
   raftoral__engine__execution_state__field_indices_by_name,
-  11,  raftoral__engine__execution_state__number_ranges,
+  12,  raftoral__engine__execution_state__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__execution_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -12669,6 +13213,36 @@ const ProtobufCMessageDescriptor raftoral__engine__pending_timer__descriptor =
   1,  raftoral__engine__pending_timer__number_ranges,
   (ProtobufCMessageInit) raftoral__engine__pending_timer__init,
   NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCEnumValue raftoral__engine__split_phase__enum_values_by_number[3] =
+{
+  { "SPLIT_PHASE_ABORTED", "RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_ABORTED", 0 },
+  { "SPLIT_PHASE_FROZEN", "RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_FROZEN", 1 },
+  { "SPLIT_PHASE_COMMITTED", "RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_COMMITTED", 2 },
+};
+static const ProtobufCIntRange raftoral__engine__split_phase__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex raftoral__engine__split_phase__enum_values_by_name[3] =
+{
+  { "SPLIT_PHASE_ABORTED", 0 },
+  { "SPLIT_PHASE_COMMITTED", 2 },
+  { "SPLIT_PHASE_FROZEN", 1 },
+};
+const ProtobufCEnumDescriptor raftoral__engine__split_phase__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "raftoral.engine.SplitPhase",
+  "SplitPhase",
+  "Raftoral__Engine__SplitPhase",
+  "raftoral.engine",
+  3,
+  raftoral__engine__split_phase__enum_values_by_number,
+  3,
+  raftoral__engine__split_phase__enum_values_by_name,
+  1,
+  raftoral__engine__split_phase__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue raftoral__engine__queue_kind__enum_values_by_number[3] =
 {

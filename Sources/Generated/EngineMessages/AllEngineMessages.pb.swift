@@ -42,6 +42,8 @@ package enum AllEngineMessages {
         TaskOffer.self,
         FormerRun.self,
         MachineState.self,
+        SplitRecord.self,
+        GroupOrigin.self,
         NamespaceRecord.self,
         ColdStorage.self,
         RunLimits.self,

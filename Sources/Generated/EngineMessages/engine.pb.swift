@@ -8,6 +8,32 @@ import RaftoralCTemporalMessages
 import RaftoralProtobuf
 import RaftoralTemporalMessages
 
+public enum SplitPhase: ProtobufEnum {
+    case aborted
+    case frozen
+    case committed
+    /// Of a later version of the contract.
+    case unrecognized(Int32)
+
+    public init(rawValue: Int32) {
+        switch rawValue {
+        case 0: self = .aborted
+        case 1: self = .frozen
+        case 2: self = .committed
+        default: self = .unrecognized(rawValue)
+        }
+    }
+
+    public var rawValue: Int32 {
+        switch self {
+        case .aborted: 0
+        case .frozen: 1
+        case .committed: 2
+        case .unrecognized(let number): number
+        }
+    }
+}
+
 /// What waits in a queue. The numbers are those of the state store.
 public enum QueueKind: ProtobufEnum {
     case workflow
@@ -213,6 +239,10 @@ public indirect enum ExecutionCommand: ComparedByEncoding {
     case releaseRun(ExecutionCommand.ReleaseRun)
     /// Likewise.
     case discardRun(ExecutionCommand.DiscardRun)
+    /// Likewise.
+    case split(ExecutionCommand.Split)
+    /// Likewise.
+    case endSplit(ExecutionCommand.EndSplit)
 }
 
 extension ExecutionCommand: ProtobufMessage {
@@ -301,6 +331,8 @@ extension ExecutionCommand: ProtobufMessage {
         case 184: self = .holdRun(try FieldReader.present(raw.pointee.hold_run, "raftoral.engine.ExecutionCommand.hold_run"))
         case 185: self = .releaseRun(try FieldReader.present(raw.pointee.release_run, "raftoral.engine.ExecutionCommand.release_run"))
         case 186: self = .discardRun(try FieldReader.present(raw.pointee.discard_run, "raftoral.engine.ExecutionCommand.discard_run"))
+        case 210: self = .split(try FieldReader.present(raw.pointee.split, "raftoral.engine.ExecutionCommand.split"))
+        case 211: self = .endSplit(try FieldReader.present(raw.pointee.end_split, "raftoral.engine.ExecutionCommand.end_split"))
         default: throw FieldReader.noKnownAlternative("raftoral.engine.ExecutionCommand")
         }
     }
@@ -308,6 +340,8 @@ extension ExecutionCommand: ProtobufMessage {
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
         switch self {
+        case .endSplit(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(211, since: mark) }
+        case .split(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(210, since: mark) }
         case .expireRuns(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }
         case .importSchedule(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(190, since: mark) }
         case .discardRun(let value): do { let mark = writer.count; value.write(to: &writer); writer.header(186, since: mark) }
@@ -778,12 +812,22 @@ public struct MachineState: ComparedByEncoding {
     public var newestForgotten: LogIndex
     /// Where the last restore or recovery continued; 0: there was none.
     public var rewoundIndex: LogIndex
+    /// From protocol level 8 on.
+    /// the last one.
+    public var split: Optional<SplitRecord>
+    /// The groups whose logs this one continues, the oldest first.
+    public var origins: [GroupOrigin]
+    /// The namespace `default` is in another group.
+    public var lacksDefault: Bool
 
-    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0) {
+    public init(level: UInt32 = 0, highestNamespace: UInt32 = 0, newestForgotten: LogIndex = 0, rewoundIndex: LogIndex = 0, split: SplitRecord? = nil, origins: [GroupOrigin] = [], lacksDefault: Bool = false) {
         self.level = level
         self.highestNamespace = highestNamespace
         self.newestForgotten = newestForgotten
         self.rewoundIndex = rewoundIndex
+        self.split = split
+        self.origins = origins
+        self.lacksDefault = lacksDefault
     }
 }
 
@@ -805,15 +849,179 @@ extension MachineState: ProtobufMessage {
             level: raw.pointee.level,
             highestNamespace: raw.pointee.highest_namespace,
             newestForgotten: try FieldReader.identifier(raw.pointee.newest_forgotten, "raftoral.engine.MachineState.newest_forgotten"),
-            rewoundIndex: try FieldReader.identifier(raw.pointee.rewound_index, "raftoral.engine.MachineState.rewound_index"))
+            rewoundIndex: try FieldReader.identifier(raw.pointee.rewound_index, "raftoral.engine.MachineState.rewound_index"),
+            split: try FieldReader.message(raw.pointee.split),
+            origins: try FieldReader.list(raw.pointee.n_origins, raw.pointee.origins) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.MachineState.origins") },
+            lacksDefault: raw.pointee.lacks_default != 0)
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.lacksDefault { writer.varint(212, self.lacksDefault ? 1 : 0) }
+        for element in self.origins.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(211, since: mark) } }
+        if let value = self.split { do { let mark = writer.count; value.write(to: &writer); writer.header(210, since: mark) } }
         if self.rewoundIndex.rawValue != 0 { writer.varint(6, UInt64(truncatingIfNeeded: self.rewoundIndex.rawValue)) }
         if self.newestForgotten.rawValue != 0 { writer.varint(5, UInt64(truncatingIfNeeded: self.newestForgotten.rawValue)) }
         if self.highestNamespace != 0 { writer.varint(4, UInt64(truncatingIfNeeded: self.highestNamespace)) }
         if self.level != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.level)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Freezes namespaces, which are to move to a new group.
+    public struct Split: Equatable, Sendable {
+        /// The id of the new group.
+        public var plan: GroupID
+        public var founders: [NodeID]
+        /// Only their numbers, names and ids.
+        public var namespaces: [NamespaceRecord]
+
+        public init(plan: GroupID = 0, founders: [NodeID] = [], namespaces: [NamespaceRecord] = []) {
+            self.plan = plan
+            self.founders = founders
+            self.namespaces = namespaces
+        }
+    }
+}
+
+extension ExecutionCommand.Split: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__SplitGroup
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__split_group__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            plan: try FieldReader.identifier(raw.pointee.plan, "raftoral.engine.SplitGroup.plan"),
+            founders: try FieldReader.list(raw.pointee.n_founders, raw.pointee.founders) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.SplitGroup.founders") },
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.SplitGroup.namespaces") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if !self.founders.isEmpty { let mark = writer.count; for element in self.founders.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(2, since: mark) }
+        if self.plan.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.plan.rawValue)) }
+    }
+}
+
+extension ExecutionCommand {
+    /// Records what group 0 has decided about a plan.
+    public struct EndSplit: Equatable, Sendable {
+        public var plan: GroupID
+        public var isCommitted: Bool
+        /// For a group that was recovered from before the split.
+        public var namespaces: [NamespaceRecord]
+
+        public init(plan: GroupID = 0, isCommitted: Bool = false, namespaces: [NamespaceRecord] = []) {
+            self.plan = plan
+            self.isCommitted = isCommitted
+            self.namespaces = namespaces
+        }
+    }
+}
+
+extension ExecutionCommand.EndSplit: ProtobufMapped {
+    public typealias Raw = Raftoral__Engine__EndSplit
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__end_split__init(raw) }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            plan: try FieldReader.identifier(raw.pointee.plan, "raftoral.engine.EndSplit.plan"),
+            isCommitted: raw.pointee.is_committed != 0,
+            namespaces: try FieldReader.list(raw.pointee.n_namespaces, raw.pointee.namespaces) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.EndSplit.namespaces") })
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        for element in self.namespaces.reversed() { do { let mark = writer.count; element.write(to: &writer); writer.header(3, since: mark) } }
+        if self.isCommitted { writer.varint(2, self.isCommitted ? 1 : 0) }
+        if self.plan.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.plan.rawValue)) }
+    }
+}
+
+public struct SplitRecord: ComparedByEncoding {
+    public var plan: GroupID
+    public var phase: SplitPhase
+    /// None: the plan has ended without freezing anything.
+    public var source: Optional<GroupOrigin>
+    public var founders: [NodeID]
+    /// The numbers of those that move, while they are frozen.
+    public var namespaces: [UInt32]
+
+    public init(plan: GroupID = 0, phase: SplitPhase = .aborted, source: GroupOrigin? = nil, founders: [NodeID] = [], namespaces: [UInt32] = []) {
+        self.plan = plan
+        self.phase = phase
+        self.source = source
+        self.founders = founders
+        self.namespaces = namespaces
+    }
+}
+
+extension SplitRecord: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__SplitRecord
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__split_record__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.SplitRecord" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__split_record__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            plan: try FieldReader.identifier(raw.pointee.plan, "raftoral.engine.SplitRecord.plan"),
+            phase: SplitPhase(rawValue: Int32(truncatingIfNeeded: raw.pointee.phase.rawValue)),
+            source: try FieldReader.message(raw.pointee.source),
+            founders: try FieldReader.list(raw.pointee.n_founders, raw.pointee.founders) { (element) throws(DecodingFailure) in try FieldReader.identifier(element, "raftoral.engine.SplitRecord.founders") },
+            namespaces: FieldReader.numbers(raw.pointee.n_namespaces, raw.pointee.namespaces))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if !self.namespaces.isEmpty { let mark = writer.count; for element in self.namespaces.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element)) }; writer.header(5, since: mark) }
+        if !self.founders.isEmpty { let mark = writer.count; for element in self.founders.reversed() { writer.write(varint: UInt64(truncatingIfNeeded: element.rawValue)) }; writer.header(4, since: mark) }
+        if let value = self.source { do { let mark = writer.count; value.write(to: &writer); writer.header(3, since: mark) } }
+        if self.phase.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.phase.rawValue)) }
+        if self.plan.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.plan.rawValue)) }
+    }
+}
+
+public struct GroupOrigin: ComparedByEncoding {
+    public var groupID: GroupID
+    /// The last entry that both logs have.
+    public var splitIndex: LogIndex
+
+    public init(groupID: GroupID = 0, splitIndex: LogIndex = 0) {
+        self.groupID = groupID
+        self.splitIndex = splitIndex
+    }
+}
+
+extension GroupOrigin: ProtobufMessage {
+    public typealias Raw = Raftoral__Engine__GroupOrigin
+    public static func initialize(_ raw: UnsafeMutablePointer<Raw>) { raftoral__engine__group_origin__init(raw) }
+    public static var protobufName: StaticString { "raftoral.engine.GroupOrigin" }
+    public static func unpack(
+        _ allocator: UnsafeMutablePointer<ProtobufCAllocator>, _ bytes: UnsafeBufferPointer<UInt8>
+    ) -> UnsafeMutablePointer<Raw>? { raftoral__engine__group_origin__unpack(allocator, bytes.count, bytes.baseAddress) }
+
+    public init(decoding bytes: UnsafeRawBufferPointer) throws(DecodingFailure) {
+        self = try FieldReader.decode(bytes)
+    }
+    public func encoded() -> [UInt8] { FieldWriter.encode { write(to: &$0) } }
+
+    public init(raw: UnsafeMutablePointer<Raw>) throws(DecodingFailure) {
+        self.init(
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.GroupOrigin.group_id"),
+            splitIndex: try FieldReader.identifier(raw.pointee.split_index, "raftoral.engine.GroupOrigin.split_index"))
+    }
+
+    @_effects(releasenone)
+    public func write(to writer: inout FieldWriter) {
+        if self.splitIndex.rawValue != 0 { writer.varint(2, UInt64(truncatingIfNeeded: self.splitIndex.rawValue)) }
+        if self.groupID.rawValue != 0 { writer.varint(1, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
     }
 }
 
@@ -841,8 +1049,10 @@ public struct NamespaceRecord: ComparedByEncoding {
     public var limits: [String: Int64]
     /// Of its histories, when they last crossed the quota or a limit was set.
     public var reportedByteCount: Int64
+    /// Not 0: a stub in group 1. The namespace went to this group, and may have moved on.
+    public var groupID: GroupID
 
-    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0) {
+    public init(number: UInt32 = 0, name: String = "", id: String = "", isDeprecated: Bool = false, description: String = "", ownerEmail: String = "", data: [String: String] = [:], retentionMilliseconds: Int64 = 0, journal: ImportJournal? = nil, expiredMilliseconds: Int64 = 0, searchAttributes: [String: Temporal.IndexedValueType] = [:], queues: [QueueSettings] = [], coldBox: ColdBox? = nil, limits: [String: Int64] = [:], reportedByteCount: Int64 = 0, groupID: GroupID = 0) {
         self.number = number
         self.name = name
         self.id = id
@@ -858,6 +1068,7 @@ public struct NamespaceRecord: ComparedByEncoding {
         self.coldBox = coldBox
         self.limits = limits
         self.reportedByteCount = reportedByteCount
+        self.groupID = groupID
     }
 }
 
@@ -896,11 +1107,13 @@ extension NamespaceRecord: ProtobufMessage {
             queues: try FieldReader.list(raw.pointee.n_queues, raw.pointee.queues) { (element) throws(DecodingFailure) in try FieldReader.present(element, "raftoral.engine.NamespaceRecord.queues") },
             coldBox: try ColdBox.load(raw),
             limits: try FieldReader.map(raw.pointee.n_limits, raw.pointee.limits) { (entry) throws(DecodingFailure) in (try FieldReader.text(entry.pointee.key, "raftoral.engine.NamespaceRecord.limits"), entry.pointee.value) },
-            reportedByteCount: raw.pointee.reported_byte_count)
+            reportedByteCount: raw.pointee.reported_byte_count,
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.NamespaceRecord.group_id"))
     }
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(210, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         switch self.coldBox {
         case .coldStorage(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(200, since: mark) }
         default: break
@@ -3245,6 +3458,8 @@ public struct ExecutionState: ComparedByEncoding {
     public var externalPayloadByteCount: Int64
     /// Its number.
     public var namespace: UInt32
+    /// The group in which it began; 0 stands for group 1.
+    public var groupID: GroupID
     /// The run goes once it has delivered its messages.
     public var isDeleted: Bool
     public var versioningBox: Optional<VersioningBox>
@@ -3273,7 +3488,7 @@ public struct ExecutionState: ComparedByEncoding {
     /// From 1, in `reset_points`: the build that has completed the last workflow task.
     public var buildPlace: Int32
 
-    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
+    public init(runID: String = "", request: Temporal.StartWorkflowExecutionRequest, status: Temporal.WorkflowExecutionStatus = .unspecified, startedMilliseconds: Int64 = 0, closedMilliseconds: Int64 = 0, closedIndex: LogIndex = 0, previousStartedEventID: Int64 = 0, sticky: Temporal.StickyExecutionAttributes? = nil, nextAttempt: Int32 = 0, workflowTask: PendingWorkflowTask? = nil, activities: [PendingActivity] = [], timers: [PendingTimer] = [], bufferedEvents: [Temporal.HistoryEvent] = [], signalRequestIDs: [String] = [], isCancelRequested: Bool = false, firstTaskMilliseconds: Int64 = 0, expiresMilliseconds: Int64 = 0, firstRunID: String = "", chainExpiresMilliseconds: Int64 = 0, attempt: Int32 = 0, parent: ParentExecution? = nil, root: Temporal.WorkflowExecution? = nil, children: [PendingChild] = [], outbox: [OutgoingMessage] = [], updates: [WorkflowUpdate] = [], lastCompletionResult: [UInt8] = [], resetRun: LogIndex = 0, resetRequestID: String = "", executionMilliseconds: Int64 = 0, eventCount: Int64 = 0, historyByteCount: Int64 = 0, function: FunctionState? = nil, signalMilliseconds: [Int64] = [], inheritedSignalCount: Int64 = 0, spoiltTaskCount: Int32 = 0, queriedIndex: LogIndex = 0, outboxMilliseconds: Int64 = 0, outboxWaitMilliseconds: Int64 = 0, attachedRequests: [AttachedRequest] = [], abandonedActivities: [PendingActivity] = [], resetPoints: [Temporal.ResetPointInfo] = [], resetRunID: String = "", hasCorrectedChain: Bool = false, externalPayloadCount: Int64 = 0, externalPayloadByteCount: Int64 = 0, namespace: UInt32 = 0, groupID: GroupID = 0, isDeleted: Bool = false, versioningBox: VersioningBox? = nil, limitsBox: LimitsBox? = nil, slot: Slot? = nil, lentIndex: LogIndex = 0, borrowedIndex: LogIndex = 0, lingeringAttempts: [LingeringAttempt] = [], transfer: RunTransfer? = nil, trouble: Trouble? = nil, pauses: [WorkflowPause] = [], operations: [PendingOperation] = [], callbacks: [PendingCallback] = [], standalone: Standalone? = nil, transitionCount: Int64 = 0, buildPlace: Int32 = 0) {
         self.runID = runID
         self.request = request
         self.status = status
@@ -3320,6 +3535,7 @@ public struct ExecutionState: ComparedByEncoding {
         self.externalPayloadCount = externalPayloadCount
         self.externalPayloadByteCount = externalPayloadByteCount
         self.namespace = namespace
+        self.groupID = groupID
         self.isDeleted = isDeleted
         self.versioningBox = versioningBox
         self.limitsBox = limitsBox
@@ -3418,6 +3634,7 @@ extension ExecutionState: ProtobufMessage {
             externalPayloadCount: raw.pointee.external_payload_count,
             externalPayloadByteCount: raw.pointee.external_payload_byte_count,
             namespace: raw.pointee.namespace_,
+            groupID: try FieldReader.identifier(raw.pointee.group_id, "raftoral.engine.ExecutionState.group_id"),
             isDeleted: raw.pointee.deleted != 0,
             versioningBox: try VersioningBox.load(raw),
             limitsBox: try LimitsBox.load(raw),
@@ -3437,6 +3654,7 @@ extension ExecutionState: ProtobufMessage {
 
     @_effects(releasenone)
     public func write(to writer: inout FieldWriter) {
+        if self.groupID.rawValue != 0 { writer.varint(210, UInt64(truncatingIfNeeded: self.groupID.rawValue)) }
         if let value = self.transfer { do { let mark = writer.count; value.write(to: &writer); writer.header(180, since: mark) } }
         switch self.limitsBox {
         case .limits(let value)?: do { let mark = writer.count; value.write(to: &writer); writer.header(170, since: mark) }

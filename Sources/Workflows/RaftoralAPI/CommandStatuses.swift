@@ -1,9 +1,11 @@
 import RaftoralModel
+import RaftoralRouter
 import RaftoralTransport
 
 extension CommandRejection {
     /// The status of a call whose command was refused.
     var status: GRPCStatus {
+        if self == .moved { return .moved }
         let code: GRPCCode =
             switch self {
             case .alreadyExists, .alreadyEnded: .alreadyExists
@@ -11,7 +13,7 @@ extension CommandRejection {
             case .runEnded, .runStalled, .staleEpoch, .positionConflict, .timerNotDue: .failedPrecondition
             case .limitExceeded(let limit, _, _): limit.isOfTheRequest ? .invalidArgument : .resourceExhausted
             case .quotaReached: .resourceExhausted
-            case .unavailable: .unavailable
+            case .unavailable, .moved: .unavailable
             case .superseded: .aborted
             case .invalid: .invalidArgument
             }

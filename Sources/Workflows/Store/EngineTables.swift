@@ -47,8 +47,9 @@ package struct EngineTables {
             batch.execute("INSERT OR REPLACE INTO origins VALUES (?, ?)", .number(node.rawValue), .bytes(window))
         }
         var namespaces = engine.takeChangedNamespaces()
-        if batch.replacesMachine { namespaces += engine.namespaces.all.map { ($0.number, $0.record) } }
+        if batch.replacesMachine { namespaces += engine.namespaces.held.map { ($0.number, $0.record) } }
         for row in namespaces.map(Self.statement) { batch.execute(row.sql, row.values) }
+        Self.fill(&batch, withStubsOf: engine)
         Self.fill(&batch, from: engine.variables)
         fill(&batch, from: engine.resetPieces.all)
     }
@@ -63,6 +64,21 @@ package struct EngineTables {
             "INSERT OR REPLACE INTO namespaces VALUES (?, ?, ?)",
             [.integer(Int64(number))] + (record.map { [.text($0.name), .bytes($0.encoded())] } ?? [.null, .null])
         )
+    }
+
+    /// A stub has a negative key, because the row of its number stays until the moved runs are deleted.
+    private static func fill(_ batch: inout StateBatch, withStubsOf engine: ExecutionMachine) {
+        var stubs = engine.takeChangedStubs()
+        if batch.replacesMachine { stubs += engine.namespaces.stubs.all.map { ($0.number, $0) } }
+        for (number, stub) in stubs {
+            let key = StateValue.integer(-1 - Int64(number))
+            guard let stub else {
+                batch.execute("DELETE FROM namespaces WHERE number = ?", key)
+                continue
+            }
+            batch.execute(
+                "INSERT OR REPLACE INTO namespaces VALUES (?, ?, ?)", key, .text(stub.name), .bytes(stub.encoded()))
+        }
     }
 
     private static func fill(_ batch: inout StateBatch, from variables: Variables) {
@@ -121,7 +137,7 @@ package struct EngineTables {
         engine.restore(state, namespaces: namespaces, resetPieces: pieces)
         let reader = RunReader(database, group: engine.group)
         engine.restore(
-            try reader.totals(of: engine.namespaces.all.map(\.number)),
+            try reader.totals(of: engine.namespaces.held.map(\.number)),
             remembering: engine.rules.readsStore ? [] : try reader.rememberedRuns())
         do { try loadVariablesAndSettings(stored, into: engine) } catch let error as MalformedBytes {
             throw ImpossibleContent("the settings, requests or proposals: expected \(error.expected)")

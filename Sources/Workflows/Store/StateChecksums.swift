@@ -26,7 +26,7 @@ struct StateChecksums: Sendable {
 
     init(of engine: ExecutionMachine, after: LogIndex) {
         self.after = after
-        for space in engine.namespaces.all {
+        for space in engine.namespaces.held {
             namespaces[space.number] = (space.name, space.expiry(at: engine.newestMilliseconds))
         }
     }

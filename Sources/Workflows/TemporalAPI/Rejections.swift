@@ -18,6 +18,7 @@ extension ExecutionRejection {
         case .precondition(let reason), .notReady(let reason): .init(.failedPrecondition, reason)
         case .exists(let reason): .init(.alreadyExists, reason)
         case .unavailable(let reason): .init(.unavailable, reason)
+        case .moved: .moved
         case .outdated: .init(.unavailable, "the cluster has changed while the request was on its way: try again")
         case .closing: .init(.resourceExhausted, "workflow operation can not be applied because workflow is closing")
         case .namespaceNotFound(let name): .init(.notFound, "Namespace \(name) is not found.")
@@ -44,7 +45,7 @@ extension ExecutionRejection {
 
     private var details: StatusDetails? {
         switch self {
-        case .notFound, .invalid, .precondition, .exists, .outdated, .unavailable, .endpointExists: nil
+        case .notFound, .invalid, .precondition, .exists, .outdated, .unavailable, .endpointExists, .moved: nil
         case .exhausted: .init(Temporal.ResourceExhaustedFailure(cause: .concurrentLimit, scope: .namespace))
         case .closing: .init(Temporal.ResourceExhaustedFailure(cause: .busyWorkflow, scope: .namespace))
         case .notReady: .init("temporal.api.errordetails.v1.WorkflowNotReadyFailure", [])

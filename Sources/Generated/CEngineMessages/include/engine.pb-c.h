@@ -38,6 +38,10 @@ typedef struct Raftoral__Engine__FormerRun Raftoral__Engine__FormerRun;
 typedef struct Raftoral__Engine__RaiseLevel Raftoral__Engine__RaiseLevel;
 typedef struct Raftoral__Engine__AnnounceQuery Raftoral__Engine__AnnounceQuery;
 typedef struct Raftoral__Engine__MachineState Raftoral__Engine__MachineState;
+typedef struct Raftoral__Engine__SplitGroup Raftoral__Engine__SplitGroup;
+typedef struct Raftoral__Engine__EndSplit Raftoral__Engine__EndSplit;
+typedef struct Raftoral__Engine__SplitRecord Raftoral__Engine__SplitRecord;
+typedef struct Raftoral__Engine__GroupOrigin Raftoral__Engine__GroupOrigin;
 typedef struct Raftoral__Engine__NamespaceRecord Raftoral__Engine__NamespaceRecord;
 typedef struct Raftoral__Engine__NamespaceRecord__DataEntry Raftoral__Engine__NamespaceRecord__DataEntry;
 typedef struct Raftoral__Engine__NamespaceRecord__SearchAttributesEntry Raftoral__Engine__NamespaceRecord__SearchAttributesEntry;
@@ -123,6 +127,12 @@ typedef struct Raftoral__Engine__PendingTimer Raftoral__Engine__PendingTimer;
 
 /* --- enums --- */
 
+typedef enum _Raftoral__Engine__SplitPhase {
+  RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_ABORTED = 0,
+  RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_FROZEN = 1,
+  RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_COMMITTED = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__SPLIT_PHASE)
+} Raftoral__Engine__SplitPhase;
 /*
  * What waits in a queue. The numbers are those of the state store.
  */
@@ -225,7 +235,9 @@ typedef enum {
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_MARK_RUN = 183,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_HOLD_RUN = 184,
   RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_RELEASE_RUN = 185,
-  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISCARD_RUN = 186
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_DISCARD_RUN = 186,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_SPLIT = 210,
+  RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND_END_SPLIT = 211
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFTORAL__ENGINE__EXECUTION_COMMAND__COMMAND__CASE)
 } Raftoral__Engine__ExecutionCommand__CommandCase;
 
@@ -459,6 +471,14 @@ struct  Raftoral__Engine__ExecutionCommand
      * likewise
      */
     Raftoral__Engine__DiscardRun *discard_run;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__SplitGroup *split;
+    /*
+     * likewise
+     */
+    Raftoral__Engine__EndSplit *end_split;
   };
 };
 #define RAFTORAL__ENGINE__EXECUTION_COMMAND__INIT \
@@ -668,10 +688,104 @@ struct  Raftoral__Engine__MachineState
    * where the last restore or recovery continued; 0: there was none
    */
   uint64_t rewound_index;
+  /*
+   * From protocol level 8 on.
+   */
+  /*
+   * the last one
+   */
+  Raftoral__Engine__SplitRecord *split;
+  /*
+   * the groups whose logs this one continues, the oldest first
+   */
+  size_t n_origins;
+  Raftoral__Engine__GroupOrigin **origins;
+  /*
+   * the namespace `default` is in another group
+   */
+  protobuf_c_boolean lacks_default;
 };
 #define RAFTORAL__ENGINE__MACHINE_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__machine_state__descriptor) \
-    , 0, 0, 0, 0 }
+    , 0, 0, 0, 0, NULL, 0,NULL, 0 }
+
+
+/*
+ * Freezes namespaces, which are to move to a new group.
+ */
+struct  Raftoral__Engine__SplitGroup
+{
+  ProtobufCMessage base;
+  /*
+   * the id of the new group
+   */
+  uint64_t plan;
+  size_t n_founders;
+  uint64_t *founders;
+  /*
+   * only their numbers, names and ids
+   */
+  size_t n_namespaces;
+  Raftoral__Engine__NamespaceRecord **namespaces;
+};
+#define RAFTORAL__ENGINE__SPLIT_GROUP__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__split_group__descriptor) \
+    , 0, 0,NULL, 0,NULL }
+
+
+/*
+ * Records what group 0 has decided about a plan.
+ */
+struct  Raftoral__Engine__EndSplit
+{
+  ProtobufCMessage base;
+  uint64_t plan;
+  protobuf_c_boolean is_committed;
+  /*
+   * for a group that was recovered from before the split
+   */
+  size_t n_namespaces;
+  Raftoral__Engine__NamespaceRecord **namespaces;
+};
+#define RAFTORAL__ENGINE__END_SPLIT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__end_split__descriptor) \
+    , 0, 0, 0,NULL }
+
+
+struct  Raftoral__Engine__SplitRecord
+{
+  ProtobufCMessage base;
+  uint64_t plan;
+  Raftoral__Engine__SplitPhase phase;
+  /*
+   * none: the plan has ended without freezing anything
+   */
+  Raftoral__Engine__GroupOrigin *source;
+  size_t n_founders;
+  uint64_t *founders;
+  /*
+   * the numbers of those that move, while they are frozen
+   */
+  size_t n_namespaces;
+  uint32_t *namespaces;
+};
+#define RAFTORAL__ENGINE__SPLIT_RECORD__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__split_record__descriptor) \
+    , 0, RAFTORAL__ENGINE__SPLIT_PHASE__SPLIT_PHASE_ABORTED, NULL, 0,NULL, 0,NULL }
+
+
+struct  Raftoral__Engine__GroupOrigin
+{
+  ProtobufCMessage base;
+  uint64_t group_id;
+  /*
+   * the last entry that both logs have
+   */
+  uint64_t split_index;
+};
+#define RAFTORAL__ENGINE__GROUP_ORIGIN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__group_origin__descriptor) \
+    , 0, 0 }
 
 
 struct  Raftoral__Engine__NamespaceRecord__DataEntry
@@ -758,6 +872,10 @@ struct  Raftoral__Engine__NamespaceRecord
    * of its histories, when they last crossed the quota or a limit was set
    */
   int64_t reported_byte_count;
+  /*
+   * not 0: a stub in group 1. The namespace went to this group, and may have moved on
+   */
+  uint64_t group_id;
   Raftoral__Engine__NamespaceRecord__ColdBoxCase cold_box_case;
   union {
     Raftoral__Engine__ColdStorage *cold_storage;
@@ -765,7 +883,7 @@ struct  Raftoral__Engine__NamespaceRecord
 };
 #define RAFTORAL__ENGINE__NAMESPACE_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__namespace_record__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__NAMESPACE_RECORD__COLD_BOX__NOT_SET, {0} }
 
 
 /*
@@ -2035,6 +2153,10 @@ struct  Raftoral__Engine__ExecutionState
    */
   uint32_t namespace_;
   /*
+   * the group in which it began; 0 stands for group 1
+   */
+  uint64_t group_id;
+  /*
    * the run goes once it has delivered its messages
    */
   protobuf_c_boolean deleted;
@@ -2102,7 +2224,7 @@ struct  Raftoral__Engine__ExecutionState
 };
 #define RAFTORAL__ENGINE__EXECUTION_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raftoral__engine__execution_state__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, NULL, TEMPORAL__API__ENUMS__V1__WORKFLOW_EXECUTION_STATUS__WORKFLOW_EXECUTION_STATUS_UNSPECIFIED, 0, 0, 0, 0, NULL, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, {0,NULL}, 0, (char *)protobuf_c_empty_string, 0, 0, 0, NULL, 0,NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, NULL, 0, 0, 0,NULL, NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, RAFTORAL__ENGINE__EXECUTION_STATE__VERSIONING_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__LIMITS_BOX__NOT_SET, {0}, RAFTORAL__ENGINE__EXECUTION_STATE__STANDALONE__NOT_SET, {0} }
 
 
 /*
@@ -2709,6 +2831,82 @@ Raftoral__Engine__MachineState *
                       const uint8_t       *data);
 void   raftoral__engine__machine_state__free_unpacked
                      (Raftoral__Engine__MachineState *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__SplitGroup methods */
+void   raftoral__engine__split_group__init
+                     (Raftoral__Engine__SplitGroup         *message);
+size_t raftoral__engine__split_group__get_packed_size
+                     (const Raftoral__Engine__SplitGroup   *message);
+size_t raftoral__engine__split_group__pack
+                     (const Raftoral__Engine__SplitGroup   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__split_group__pack_to_buffer
+                     (const Raftoral__Engine__SplitGroup   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__SplitGroup *
+       raftoral__engine__split_group__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__split_group__free_unpacked
+                     (Raftoral__Engine__SplitGroup *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__EndSplit methods */
+void   raftoral__engine__end_split__init
+                     (Raftoral__Engine__EndSplit         *message);
+size_t raftoral__engine__end_split__get_packed_size
+                     (const Raftoral__Engine__EndSplit   *message);
+size_t raftoral__engine__end_split__pack
+                     (const Raftoral__Engine__EndSplit   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__end_split__pack_to_buffer
+                     (const Raftoral__Engine__EndSplit   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__EndSplit *
+       raftoral__engine__end_split__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__end_split__free_unpacked
+                     (Raftoral__Engine__EndSplit *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__SplitRecord methods */
+void   raftoral__engine__split_record__init
+                     (Raftoral__Engine__SplitRecord         *message);
+size_t raftoral__engine__split_record__get_packed_size
+                     (const Raftoral__Engine__SplitRecord   *message);
+size_t raftoral__engine__split_record__pack
+                     (const Raftoral__Engine__SplitRecord   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__split_record__pack_to_buffer
+                     (const Raftoral__Engine__SplitRecord   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__SplitRecord *
+       raftoral__engine__split_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__split_record__free_unpacked
+                     (Raftoral__Engine__SplitRecord *message,
+                      ProtobufCAllocator *allocator);
+/* Raftoral__Engine__GroupOrigin methods */
+void   raftoral__engine__group_origin__init
+                     (Raftoral__Engine__GroupOrigin         *message);
+size_t raftoral__engine__group_origin__get_packed_size
+                     (const Raftoral__Engine__GroupOrigin   *message);
+size_t raftoral__engine__group_origin__pack
+                     (const Raftoral__Engine__GroupOrigin   *message,
+                      uint8_t             *out);
+size_t raftoral__engine__group_origin__pack_to_buffer
+                     (const Raftoral__Engine__GroupOrigin   *message,
+                      ProtobufCBuffer     *buffer);
+Raftoral__Engine__GroupOrigin *
+       raftoral__engine__group_origin__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raftoral__engine__group_origin__free_unpacked
+                     (Raftoral__Engine__GroupOrigin *message,
                       ProtobufCAllocator *allocator);
 /* Raftoral__Engine__NamespaceRecord__DataEntry methods */
 void   raftoral__engine__namespace_record__data_entry__init
@@ -4166,6 +4364,18 @@ typedef void (*Raftoral__Engine__AnnounceQuery_Closure)
 typedef void (*Raftoral__Engine__MachineState_Closure)
                  (const Raftoral__Engine__MachineState *message,
                   void *closure_data);
+typedef void (*Raftoral__Engine__SplitGroup_Closure)
+                 (const Raftoral__Engine__SplitGroup *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__EndSplit_Closure)
+                 (const Raftoral__Engine__EndSplit *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__SplitRecord_Closure)
+                 (const Raftoral__Engine__SplitRecord *message,
+                  void *closure_data);
+typedef void (*Raftoral__Engine__GroupOrigin_Closure)
+                 (const Raftoral__Engine__GroupOrigin *message,
+                  void *closure_data);
 typedef void (*Raftoral__Engine__NamespaceRecord__DataEntry_Closure)
                  (const Raftoral__Engine__NamespaceRecord__DataEntry *message,
                   void *closure_data);
@@ -4415,6 +4625,7 @@ typedef void (*Raftoral__Engine__PendingTimer_Closure)
 
 /* --- descriptors --- */
 
+extern const ProtobufCEnumDescriptor    raftoral__engine__split_phase__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__queue_kind__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__loan_step__descriptor;
 extern const ProtobufCEnumDescriptor    raftoral__engine__activity_outcome__descriptor;
@@ -4427,6 +4638,10 @@ extern const ProtobufCMessageDescriptor raftoral__engine__former_run__descriptor
 extern const ProtobufCMessageDescriptor raftoral__engine__raise_level__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__announce_query__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__machine_state__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__split_group__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__end_split__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__split_record__descriptor;
+extern const ProtobufCMessageDescriptor raftoral__engine__group_origin__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__data_entry__descriptor;
 extern const ProtobufCMessageDescriptor raftoral__engine__namespace_record__search_attributes_entry__descriptor;

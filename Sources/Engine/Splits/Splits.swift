@@ -1,0 +1,123 @@
+import RaftoralBase
+import RaftoralEngineMessages
+
+// A split moves whole namespaces to a new group, which begins with a copy of this state. docs/internals/architecture.md has the steps.
+extension ExecutionCommand.Split: GroupCommand {
+    static var requiredLevel: UInt32 { Version.correctionsLevel }
+    var isStoredAtOnce: Bool { true }
+    var freesSpace: Bool { true }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        guard engine.takes(plan: plan) else { throw .outdated }
+        if let reason = engine.obstacle(toMoving: namespaces) {
+            engine.split = SplitRecord(plan: plan, phase: .aborted)
+            throw .precondition(reason)
+        }
+        engine.split = SplitRecord(
+            plan: plan, phase: .frozen, source: GroupOrigin(groupID: engine.group, splitIndex: change.index),
+            founders: founders, namespaces: namespaces.map(\.number))
+        engine.freezeForSplit()
+        change.effects.append(.ownershipChanged)
+        return .done
+    }
+}
+
+extension ExecutionCommand.EndSplit: GroupCommand {
+    static var requiredLevel: UInt32 { Version.correctionsLevel }
+    var isStoredAtOnce: Bool { true }
+    var freesSpace: Bool { true }
+
+    func apply(in engine: ExecutionMachine, _ change: inout Change) throws(ExecutionRejection) -> ExecutionResult {
+        var record = SplitRecord(plan: plan)
+        if let open = engine.split, open.phase == .frozen, open.plan == plan || engine.injectedBugs.ignoresPlanIDs {
+            record = open
+            if open.plan == engine.group {
+                if isCommitted { engine.takeOver(open, &change) }
+            } else if isCommitted || engine.injectedBugs.dropsWithoutCommit {
+                engine.giveUp(open.namespaces.compactMap { engine.namespaces[held: $0]?.record }, to: plan, &change)
+            } else {
+                engine.thaw()
+            }
+        } else {
+            // The plan never froze here: it was aborted before, or this state is of a recovered replica that has missed it.
+            guard engine.takes(plan: plan) else { throw .outdated }
+            if isCommitted { engine.giveUp(namespaces, to: plan, &change) }
+        }
+        (record.phase, record.namespaces) = (isCommitted ? .committed : .aborted, [])
+        engine.split = record
+        change.effects.append(.ownershipChanged)
+        return .done
+    }
+}
+
+extension ExecutionMachine {
+    /// This is the new group of a split that is not committed. It has a copy of the old group's state, and owns none of it.
+    package var awaitsCommit: Bool { split.map { $0.plan == group && $0.phase != .committed } ?? false }
+
+    /// Why these namespaces cannot move to a new group; nil if they can.
+    package func obstacle(toMoving records: [NamespaceRecord]) -> String? {
+        guard rules.admits(commandOfLevel: ExecutionCommand.Split.requiredLevel), formerRuns == nil else {
+            return "group \(group) has not finished its upgrade: try again in a moment"
+        }
+        guard !records.isEmpty else { return "the split names no namespace: name one with --namespace" }
+        return records.first { namespaces[held: $0.number]?.name.isExactly($0.name) != true }.map {
+            "group \(group) does not have the namespace '\($0.name)': 'raftoral group list' shows where it is"
+        }
+    }
+
+    /// The id of the run that this entry has begun. It names the group that had the log at that time, so a move does not change it.
+    package func runID(at index: LogIndex) -> RunID {
+        RunID(group: origins.first { index <= $0.splitIndex }?.groupID ?? group, index: index)
+    }
+
+    fileprivate func takes(plan: GroupID) -> Bool {
+        split?.phase != .frozen && !awaitsCommit && plan > group
+            && (plan > split?.plan ?? group || injectedBugs.ignoresPlanIDs)
+    }
+
+    /// What is frozen follows from the record of the split and from the group, because both sides load the same store.
+    func freezeForSplit() {
+        guard let split else { return }
+        if awaitsCommit {
+            namespaces.freeze(namespaces.all.map(\.number))
+        } else if split.phase == .frozen, !injectedBugs.actsWhileFrozen {
+            namespaces.freeze(split.namespaces)
+        }
+    }
+
+    fileprivate func thaw() {
+        namespaces.thaw()
+        owners.thaw()
+        renewDeadlines()
+        // A search for due runs has passed over the frozen ones.
+        if !cache.isComplete { noteUncached(Deadline(milliseconds: 0, run: 0)) }
+        scheduler?.didThaw(in: self)
+    }
+
+    fileprivate func giveUp(_ moved: [NamespaceRecord], to plan: GroupID, _ change: inout Change) {
+        // After a recovery the name or the number may be that of a namespace which the lost entries had deleted.
+        drop(moved.compactMap { namespaces[held: $0.number] ?? namespaces[$0.name] }, &change)
+        owners.dropFrozen()
+        for record in moved {
+            namespaces.highestNumber = max(namespaces.highestNumber, record.number)
+            if group == .firstWorkflows { namespaces.stubs.put(record.stub(in: plan)) }
+        }
+    }
+
+    fileprivate func takeOver(_ split: SplitRecord, _ change: inout Change) {
+        let moved = Set(split.namespaces)
+        drop(namespaces.held.filter { !moved.contains($0.number) }, &change)
+        for stub in namespaces.stubs.all { namespaces.stubs.remove(stub.number) }
+        variables.removeAll()
+        if let source = split.source { origins.append(source) }
+        thaw()
+    }
+}
+
+extension ExecutionState {
+    /// The group in which the run began, and which its `RunID` names.
+    package var firstGroup: GroupID {
+        get { max(groupID, .firstWorkflows) }
+        set { groupID = newValue == .firstWorkflows ? GroupID(0) : newValue }
+    }
+}

@@ -100,12 +100,13 @@ struct OrderService {
             } catch { return print("\(error)") }
         }
         guard let address = value("--address").flatMap({ HostPort($0) }) else {
-            return print("usage: order-service --address HOST:PORT [--bootstrap | --peers HOST:PORT]")
+            return print("usage: order-service --address HOST:PORT [--bootstrap | --peers HOST:PORT [--spare]]")
         }
         let peers = value("--peers").flatMap { HostPort($0) }
-        let configuration = NodeConfiguration(
+        var configuration = NodeConfiguration(
             address: address, dataDirectory: "orders-\(address.port)", bootstrap: words.contains("--bootstrap"),
             peers: peers.map { [$0] } ?? [], discoveryTimeoutSeconds: 300)
+        configuration.isSpare = words.contains("--spare")
         let thread = try LoopThread()
         let world = World(path: "world")
         let node = try await RunningNode.start(configuration, on: thread.loop) { workflows in

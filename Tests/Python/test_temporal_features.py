@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 
+from groups import entry_node
 from nodes import PATIENCE
 from reference_data import reference_folder
 
@@ -29,7 +30,7 @@ asyncio.run(features.main(sys.argv[2], sys.argv[3:]))
 
 def test_features(processes):
     program = reference_folder("temporal") / "features.py"
-    node = processes.node("--bootstrap", "--allow-url", "http://127.0.0.1:*", "--min-retention", "1s").wait_until_running()
+    node = entry_node(processes, "--allow-url", "http://127.0.0.1:*", "--min-retention", "1s")
     listed = subprocess.run([sys.executable, program, "--list"], capture_output=True, text=True, check=True).stdout
     groups = {name: group for group, name in map(str.split, listed.splitlines()) if group in GROUPS | TIMED_GROUPS}
     assert len(groups) >= 49

@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 
+from groups import entry_node
 from reference_data import reference_folder
 
 # Says what this server cannot do yet, which the reference can.
@@ -13,7 +14,7 @@ DIFFERENT = {"connection"}
 
 def test_scenarios(processes):
     folder = reference_folder("temporal")
-    node = processes.node("--bootstrap").wait_until_running()
+    node = entry_node(processes)
     names = sorted({path.stem for path in (folder / "reference").glob("*.json")} - DIFFERENT)
     # Sandboxed workflows import their modules anew each time.
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONDONTWRITEBYTECODE"}

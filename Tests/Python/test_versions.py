@@ -20,6 +20,7 @@ import recorded_jobs
 import store_checks
 import stored_features
 import stored_runs
+from groups import Groups
 from nodes import PATIENCE, Processes, leader_and_followers, wait_for, wait_for_voters
 from recorder import Recorder
 from releases import RELEASES, RULES_LEVEL, TEMPORAL_LEVEL, unpack
@@ -213,6 +214,29 @@ def test_the_other_features_outlive_a_rolling_upgrade(processes, previous):
     wait_for_own_level(nodes)
     asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, nodes[0], stored), PATIENCE))
     store_checks.check_replicas(processes, nodes)
+
+
+def test_an_upgraded_cluster_is_split_with_its_running_workflows(processes, previous):
+    nodes = cluster_with_features(previous)
+    runs = asyncio.run(asyncio.wait_for(stored_runs.start_all(previous, nodes[0]), PATIENCE))
+    features = asyncio.run(stored_features.start_all(previous, nodes[0]))
+    flight = WorkflowsInFlight(nodes)
+    flight.advance()
+
+    def swift_run_id():
+        return nodes[0].workflows.DescribeWorkflow(pb.DescribeWorkflowRequest(workflow_id="swift-waits"), timeout=PATIENCE).info.run_id
+
+    run_id = swift_run_id()
+    for place in range(3):
+        exchange(nodes, place, processes)
+    wait_for_own_level(nodes)
+    groups = Groups(processes, nodes=nodes)
+    groups.split(1, "default", "shop", count=3)
+    assert swift_run_id() == run_id
+    flight.finish()
+    asyncio.run(asyncio.wait_for(stored_runs.finish_all(processes, nodes[0], runs), PATIENCE))
+    asyncio.run(asyncio.wait_for(stored_features.finish_all(processes, nodes[0], features), PATIENCE))
+    groups.command("cluster", "verify")
 
 
 def test_what_a_new_leader_proposes_has_the_same_result_in_both_versions(processes, previous):

@@ -32,7 +32,11 @@ class Cluster:
     @property
     def dead(self):
         """The nodes that have ended by themselves."""
-        return [node for node in self.nodes if not node.is_running and node not in self.stopped]
+        return [node for node in self.nodes if node and not node.is_running and node not in self.stopped]
+
+    def replicas(self, _):
+        """The nodes that have a namespace."""
+        return self.nodes
 
     def start(self, places, *flags):
         for place in places:

@@ -2,7 +2,7 @@
 
 Stories with known outcomes run side by side. Meanwhile nodes are killed, frozen, made to evict their runs and restarted all at once.
 One is replaced by an empty one. In the middle the cluster is destroyed and restored from a backup, while its workers keep running.
-With PROMOTE=1, standbys take over instead.
+With PROMOTE=1, standbys take over instead. With SPLITS=1, the namespaces move to new groups, and the kills hit the splits.
 """
 
 import asyncio
@@ -16,6 +16,7 @@ import raftoral_pb2 as pb
 import store_checks
 from everything_calls import Calls, Code, eventually, unique
 from everything_faults import ALL, Cluster, ClusterWithStandbys
+from everything_splits import ClusterWithSplits
 from everything_stories import STORIES
 from everything_workers import Workers
 from nodes import PATIENCE, wait_for
@@ -24,6 +25,7 @@ from recorded_run import span
 SECONDS = float(os.environ.get("RAFTORAL_EVERYTHING_SECONDS", "0"))
 SEED = int(os.environ.get("RAFTORAL_SEED") or random.randrange(10**6))
 PROMOTES = os.environ.get("RAFTORAL_EVERYTHING_PROMOTE", "0") != "0"
+SPLITS = os.environ.get("RAFTORAL_EVERYTHING_SPLITS", "0") != "0"
 LIMITED_COUNT_MAX = 12
 LIMITS = [
     {"workflow_type": "Limited", "count": LIMITED_COUNT_MAX}, {"workflow_type": "Limited", "count": 5, "attribute": "Customer"},
@@ -117,7 +119,7 @@ async def experiment(cluster, workers):
     await check_that_counts_equal_lists(calls)
     if PROMOTES:
         await asyncio.to_thread(cluster.leave_archive)
-    await asyncio.to_thread(check_stores, cluster.processes, cluster.nodes)
+    await asyncio.to_thread(check_stores, cluster.processes, cluster.replicas("default"))
 
 
 async def supervise(cluster):
@@ -138,7 +140,9 @@ async def supervise(cluster):
 @pytest.mark.skipif(not SECONDS, reason="RAFTORAL_EVERYTHING_SECONDS is not set: make everything")
 def test_every_story_has_its_outcome_and_the_replicas_agree(processes):
     print("seed", SEED)
-    cluster = (ClusterWithStandbys if PROMOTES else Cluster)(processes, random.Random(SEED))
+    cluster = (ClusterWithStandbys if PROMOTES else ClusterWithSplits if SPLITS else Cluster)(processes, random.Random(SEED))
     asyncio.run(supervise(cluster))
     if PROMOTES:
         cluster.verify_archive()
+    if SPLITS:
+        cluster.groups.command("cluster", "verify")

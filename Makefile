@@ -107,6 +107,11 @@ bench-tenants: build ## a quiet namespace beside a loud one, and a node under ov
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/tenants.py $(ROWS)
 
+.PHONY: bench-scale
+bench-scale: build ## the busiest node of 1, 2 and 4 groups (2 minutes)
+	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
+	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/scale.py
+
 bench-archive: build ## loss, cost, extract and promotion (25 minutes, 45 GiB of disk); ROWS="loss rate", SCALE=0.01
 	@scripts/deps.sh gcc libnghttp2-dev util-linux iproute2
 	@PROGRAMS=$(BUILT) $$(scripts/venv.sh) Benchmarks/archive.py --scale $(or $(SCALE),1) $(ROWS)
@@ -166,9 +171,9 @@ kills-orders: deps ## ORDERS=10000 Swift workflows while nodes are killed KILLS=
 	@RAFTORAL_ORDERS=$(or $(ORDERS),10000) RAFTORAL_ORDER_KILLS=$(or $(KILLS),100) RAFTORAL=$(BUILT)/raftoral \
 		$$(scripts/venv.sh) -m pytest -q Tests/Python/test_order_kills.py
 
-everything: build ## all features at once for SECONDS=150, while nodes are killed, replaced and restored; PROMOTE=1 promotes standbys instead
+everything: build ## all features at once for SECONDS=150, while nodes are killed, replaced and restored; PROMOTE=1 promotes standbys instead, SPLITS=1 splits groups
 	@RAFTORAL_EVERYTHING_SECONDS=$(or $(SECONDS),150) $(if $(SEED),RAFTORAL_SEED=$(SEED)) RAFTORAL=$(BUILT)/raftoral \
-		$(if $(PROMOTE),RAFTORAL_EVERYTHING_PROMOTE=$(PROMOTE)) \
+		$(if $(PROMOTE),RAFTORAL_EVERYTHING_PROMOTE=$(PROMOTE)) $(if $(SPLITS),RAFTORAL_EVERYTHING_SPLITS=$(SPLITS)) \
 		$$(scripts/venv.sh) -m pytest -q -s --show-capture=no Tests/Python/test_everything.py
 
 polls-temporal: build ## POLLS=10000 polls each by Go and Python clients on one connection

@@ -45,6 +45,11 @@ moving() { make import-scenarios && make import-scenarios TEMPORAL=1.5.1 && make
 # Each run has another seed.
 everything() { make everything && make everything && make everything; }
 promotion() { make everything PROMOTE=1; }
+splits() {
+    local python
+    make everything SPLITS=1 && make bench-scale && python=$(scripts/venv.sh) || return
+    RAFTORAL=.build/release/raftoral RAFTORAL_MOVED=1 "$python" -m pytest -q Tests/Python/test_temporal_{scenarios,features}.py
+}
 failover() {
     local python
     scripts/deps.sh haproxy iproute2 nftables && make build && python=$(scripts/venv.sh) || return
@@ -112,7 +117,7 @@ tenants() { make bench-tenants; }
 exports() { make bench-import; }
 soak() { make bench-soak; }
 
-all=(dist packages cluster versions migration examples tutorials simulate models kills churn cold equal temporal moving everything promotion failover kubernetes ui seaweedfs jwt login cutover bounds address thread benchmarks copies tenants exports soak)
+all=(dist packages cluster versions migration examples tutorials simulate models kills churn cold equal temporal moving everything promotion splits failover kubernetes ui seaweedfs jwt login cutover bounds address thread benchmarks copies tenants exports soak)
 parts=("$@")
 (($#)) || parts=("${all[@]}")
 for name in "${parts[@]}"; do

@@ -47,8 +47,9 @@ final class AuditFile {
                 "raftoral_audit_lines_lost_total", help: "Lines that the audit log lacks.",
                 labels: [("kind", kind.rawValue)])
         }
-        node.problems.add("audit") { [weak self] in self?.problems ?? [] }
     }
+
+    func report(to problems: NodeProblems) { problems.add("audit") { [weak self] in self?.problems ?? [] } }
 
     deinit { output.close() }
 

@@ -18,10 +18,16 @@ package final class AuditTrail: Auditor {
     private var targets: [String: AuditTarget] = [:]
 
     /// The router keeps the trail. Call it before the cluster serves.
-    package static func start(in cluster: Cluster, output: LineFile?, logger: Logger) {
-        let trail = AuditTrail(cluster.node, output, logger)
+    /// - Parameter former: the trail of this node before it changed its group. It continues.
+    @discardableResult
+    package static func start(
+        in cluster: Cluster, output: LineFile?, logger: Logger, continuing former: AuditTrail? = nil
+    ) -> AuditTrail {
+        let trail = former ?? AuditTrail(cluster.node, output, logger)
+        trail.file?.report(to: cluster.node.problems)
         cluster.router.auditor = trail
         cluster.router.server.makeRecord = { trail.begin($0, isHTTP: false) }
+        return trail
     }
 
     private init(_ node: NodeContext, _ output: LineFile?, _ logger: Logger) {

@@ -20,7 +20,7 @@ extension Cluster {
         node.problems.collect(into: &exposition)
         snapshotSender.collect(into: &exposition)
         fence.collect(into: &exposition, heldAnswerCount: router.answers.heldCount)
-        for repair in repairs {
+        for repair in repairs where repair.group.id != .spare {
             let labels = [("group", "\(repair.group.id)")]
             exposition.gauge(
                 "raftoral_store_damaged", "1: the state store has a damaged page.",
@@ -29,8 +29,8 @@ extension Cluster {
                 "raftoral_store_scrubs_total", "How often the scrub has reached the end of the state store.",
                 repair.scrub.passCount, labels)
         }
-        for group in groups { collect(group, into: &exposition) }
-        for service in services { service.collect(into: &exposition) }
+        for group in groups where group.id != .spare { collect(group, into: &exposition) }
+        for service in services where group.id != .spare { service.collect(into: &exposition) }
         router.admission.collect(into: &exposition)
         server.collect(into: &exposition)
         node.configuration.metrics.collect(into: &exposition)

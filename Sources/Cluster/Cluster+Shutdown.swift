@@ -1,5 +1,6 @@
 import RaftoralBase
 import RaftoralRouter
+import RaftoralStorage
 import RaftoralTransport
 
 extension Cluster {
@@ -25,10 +26,7 @@ extension Cluster {
             }
         }
         defer { pollTimer.cancel() }
-        await wait(until: deadline) { [unowned self] in
-            groups.allSatisfy { !$0.isLeader || $0.successor() == nil }
-                && server.openCallCount <= peers.inboundStreams.count
-        }
+        await wait(until: deadline) { [unowned self] in isIdle }
         if let archiveSource, archiveSource.isWorthAwaiting {
             await wait(until: deadline) { [node, applied = group.appliedIndex] in
                 node.archive.index >= applied || !archiveSource.isWorthAwaiting
@@ -56,7 +54,13 @@ extension Cluster {
         timer.cancel()
     }
 
-    private func handOverLeadership() {
+    /// The node leads nothing that another one could lead, and its only calls are the streams of its peers.
+    var isIdle: Bool {
+        groups.allSatisfy { !$0.isLeader || $0.successor() == nil }
+            && server.openCallCount <= peers.inboundStreams.count
+    }
+
+    func handOverLeadership() {
         for group in groups where group.isLeader {
             guard let successor = group.successor(where: disk.isHealthy) ?? group.successor() else { continue }
             group.core.transferLeadership(to: successor)
@@ -73,6 +77,71 @@ extension Cluster {
             conditions.waiters.append((deadline, condition, continuation))
             node.requestTurn()
         }
+    }
+
+    // MARK: - The end
+
+    func stop(because error: NodeError) {
+        guard node.phase != .stopped else { return }
+        if case .storage(let cause) = error, beginRepair(for: cause) { return }
+        fail(because: error)
+    }
+
+    func fail(because error: NodeError) {
+        stopReason = error
+        node.log(.error, "node stops", ["reason": "\(error)"])
+        close()
+        onStop(error)
+    }
+
+    /// Stops at once. `completion` runs when the log has ended its last write and the data directory is free.
+    package func close(completion: @escaping () -> Void = {}) {
+        listener.close()
+        ports.close()
+        if let regrouping, !regrouping.isDraining { return regrouping.cancel(completion: completion) }
+        closeParts(completion: completion)
+        regrouping.take()?.end()
+    }
+
+    /// Whether another `Cluster` takes the place of this one, or has done so.
+    package var isRegrouping: Bool { regrouping != nil }
+
+    /// Returns when the next `Cluster` of this node serves, or the node has stopped.
+    package func awaitRegrouping() async {
+        if let regrouping { await completed { done in regrouping.whenEnded { done(()) } } }
+    }
+
+    /// Closes all but the ports.
+    func closeParts(completion: @escaping () -> Void) {
+        guard closeCompletions?.append(completion) != nil else { return completion() }
+        guard node.phase != .stopped else { return }
+        node.phase = .stopped
+        (node.turn, recipe) = (nil, nil)
+        tickTimer?.cancel()
+        turns.end()
+        writes.stop()
+        for service in services { service.stop() }
+        // Results that were found in this turn have not reached their callers yet.
+        for answer in answers.take() { answer.complete() }
+        for group in groups {
+            for completion in group.proposals.removeAll() + group.reads.removeAll() {
+                completion(.failure(.shuttingDown))
+            }
+        }
+        backups.close()
+        snapshotSender.close()
+        peers.links.close()
+        router.close()
+        server.drain(grace: 0) {}
+        durableLog.close {
+            self.snapshotReceiver.close { self.stores.close { self.admission.close(completion: self.didClose) } }
+        }
+        conditions.resume(now: .max)
+    }
+
+    private func didClose() {
+        stores.directory.close()
+        for completion in closeCompletions.take() ?? [] { completion() }
     }
 }
 

@@ -12,7 +12,7 @@ public final class Cluster {
     package let node: NodeContext
     package let router: Router
     package let fence: Fence
-    package let memberList = MemberList()
+    package let memberList: MemberList
     /// Nil: this node has no archive.
     package let archiveSource: ArchiveSource?
     /// Called once when the node stops by itself: it was removed from the cluster, or its disk failed.
@@ -33,35 +33,47 @@ public final class Cluster {
     let readiness: Readiness
     let health: HealthService
     let conditions = ConditionWaiters()
-    let localGroup: LocalGroup
-    private let gate: NodeStarter.Gate
-    private let turns: NodeTurns
+    private let localGroup: LocalGroup
+    let ports: NodePorts
+    let turns: NodeTurns
     let writes: WriteQueue
     private let time: ClusterTime
     private let mailbox: Mailbox
-    private let stores: GroupStores
+    let stores: GroupStores
     let catchUps: CatchUpSender
-    private let snapshotReceiver: SnapshotReceiver
+    let snapshotReceiver: SnapshotReceiver
     let repairs: [StoreRepair]
-    private let backups: BackupServer
+    let backups: BackupServer
     let reconciler: MembershipReconciler
     private let watch: ClusterWatch
     private let fenceKeeper: FenceKeeper
     private let operators: ClusterService
+    let replicas: ReplicaKeeper
+    private let splits: SplitKeeper
+    /// Nil once this cluster is closed.
+    var recipe: ClusterRecipe?
+    var regrouping: Regrouping?
+    /// Of group 0, when the keepers last saw it.
+    private var followedIndex: LogIndex = 0
+    /// A split of this node's group is not over, so every turn may bring its next step.
+    private var isSplitting = false
 
     /// Of `group`.
     private(set) var services: [any GroupService] = []
-    private(set) var stopReason: NodeError?
-    private var answers = DoubleBuffer<CallerAnswer>()
+    var stopReason: NodeError?
+    var answers = DoubleBuffer<CallerAnswer>()
     private var isStartingWrites = false
-    private var tickTimer: (any ScheduledTimer)?
+    var tickTimer: (any ScheduledTimer)?
     /// Nil once the data directory is free.
-    private var closeCompletions: [() -> Void]? = []
+    var closeCompletions: [() -> Void]? = []
 
     init(_ opened: OpenedNode, _ starter: NodeStarter) {
         let (node, groups) = (opened.node, opened.groups)
         (self.node, self.groups, durableLog) = (node, groups, opened.durableLog)
-        (server, listener, gate, turns) = (starter.server, starter.listener, starter.gate, starter.turns)
+        (server, listener, ports, turns) = (starter.server, starter.listener, starter.ports, starter.turns)
+        recipe = ClusterRecipe(machines: starter.machines, logger: starter.logger, wire: starter.wire)
+        memberList = starter.inheritance?.memberList ?? MemberList()
+        if let history = starter.inheritance?.history { node.history = history }
         let greeting = PeerHandshake(
             clusterID: node.clusterID, nodeID: node.id, address: node.address, instance: opened.instance)
         let links = PeerLinks(
@@ -75,12 +87,15 @@ public final class Cluster {
         disk = DiskMonitor(
             node: node, groups: groups, peers: peers, writes: writes, durableLog: durableLog,
             reserve: DiskReserve(node: node, group: groups[1], directory: opened.directory))
-        time = ClusterTime(node: node, groups: groups, peers: peers)
+        time = ClusterTime(node: node, groups: groups, peers: peers, clock: starter.inheritance?.clock)
         mailbox = Mailbox(node: node, groups: groups, peers: peers, disk: disk, time: time)
         stores = GroupStores(opened, disk: disk)
         let membershipGroup = LocalGroup(groups[0], node: node, peers: peers, disk: disk, time: time, store: nil)
         localGroup = LocalGroup(
             groups[1], node: node, peers: peers, disk: disk, time: time, store: stores[groups[1].id])
+        replicas = ReplicaKeeper(
+            localGroup, membershipGroup: groups[0], peers: peers, stores: stores, starter.inheritance)
+        splits = SplitKeeper(localGroup, membershipGroup: membershipGroup, peers: peers)
         archiveSource = ArchiveSource(localGroup, peers: peers, durableLog: durableLog, stores: stores)
         (mailbox.archive, stores.archive) = (archiveSource, archiveSource)
         fence = Fence(node: node, group: groups[1], membership: opened.membership)
@@ -116,6 +131,8 @@ public final class Cluster {
     package var group: any Group { localGroup }
     package var machine: any StateMachine { localGroup.raft.machine }
     package var membership: MembershipState { peers.membership.state }
+    /// False on a node that only forwards: it is spare, or copies a group for a split.
+    package var servesOwnGroup: Bool { localGroup.servesOwnGroup }
     package var status: ClusterStatusResponse { operators.status }
     package var role: NodeRole { groups[0].role }
     package var unreadyReasons: [String] { readiness.reasons }
@@ -138,7 +155,7 @@ public final class Cluster {
     }
 
     /// From now on the listener accepts connections.
-    package func admitClients() { gate.isOpen = true }
+    package func admitClients() { ports.open(to: server) }
 
     /// Connects the parts, and starts the ticks. Work that is in flight when a node stops may end after the node is gone.
     func begin() {
@@ -227,8 +244,26 @@ public final class Cluster {
         answerCallers()
         localGroup.admitWaitingCalls(now: now)
         if node.phase != .stopped { for service in services { service.didTurn() } }
+        if isSplitting {
+            splits.advance(now: now)
+            regroupIfNeeded()
+        }
         stores.update()
         conditions.resume(now: now)
+        if let regrouping, let recipe { regrouping.advance(self, recipe) }
+    }
+
+    private func followMembership() {
+        guard groups[0].appliedIndex != followedIndex else { return }
+        (followedIndex, isSplitting) = (groups[0].appliedIndex, !membership.groups.isEmpty)
+        replicas.followMembership()
+    }
+
+    private func regroupIfNeeded() {
+        guard replicas.advance() else { return }
+        let inheritance = Inheritance(
+            listener: listener, ports: ports, clock: time.clock, memberList: memberList, history: node.history)
+        regrouping = Regrouping(self, inheritance)
     }
 
     private func stepInbox() {
@@ -271,6 +306,7 @@ public final class Cluster {
         switch message.kind {
         case .propose: group.damage == nil && !group.isAheadOfStore
         case .timeoutNow: group.damage == nil
+        case .snapshot: !group.hasReachedOwnPlan
         case .append: (!group.isAheadOfStore || group.damage != nil) && !group.isBehindLog
         default: true
         }
@@ -289,7 +325,7 @@ public final class Cluster {
         // Unless a disk knows that the new members count, the old ones may be gone, and no leader could be elected.
         if output.configurationChanged { writes.writeCommit(of: group.id) }
         if !output.answers.isEmpty { answers.append(contentsOf: output.answers) }
-        guard group === localGroup.raft else { return }
+        guard group === localGroup.raft else { return followMembership() }
         fence.follow()
         router.follow(leader: group.leader)
         for service in services { service.didApply() }
@@ -334,13 +370,16 @@ public final class Cluster {
     private func didInstall(_ state: IncomingState, in group: RaftGroup) {
         // From here on, what the services read comes from the new file.
         stores.adopt(state, in: group)
+        // A replacement for a damaged store may have the same index.
+        followedIndex = 0
+        followMembership()
         fence.follow()
         for repair in repairs where repair.group === group { repair.didInstall() }
         if group === localGroup.raft { for service in services { service.didInstallSnapshot() } }
         node.reconcileSoon()
     }
 
-    private func beginRepair(for error: StorageError) -> Bool { repairs.contains { $0.takesCare(of: error) } }
+    func beginRepair(for error: StorageError) -> Bool { repairs.contains { $0.takesCare(of: error) } }
 
     private func replaceDamagedStores() {
         // The services of a leader do not expect its state to be replaced, so it hands over first.
@@ -371,6 +410,7 @@ public final class Cluster {
             refuseUnreachableReads(of: group)
             node.metrics.sample(group)
         }
+        replicas.tick()
         fenceKeeper.tick()
         fence.watch()
         router.answers.tick()
@@ -411,69 +451,10 @@ public final class Cluster {
             if membership.members.contains(where: { !peers.isFresh($0.nodeID, now) }) { server.probeCallers() }
         }
         for service in services { service.reconcile(now: now) }
+        guard !membership.groups.isEmpty, node.phase == .running else { return }
+        isSplitting = membership.plan(from: group.id) != nil || machine.split?.phase == .frozen
+        splits.reconcile(now: now)
+        replicas.reconcile(now: now)
+        regroupIfNeeded()
     }
-
-    // MARK: - The end
-
-    private func stop(because error: NodeError) {
-        guard node.phase != .stopped else { return }
-        if case .storage(let cause) = error, beginRepair(for: cause) { return }
-        stopReason = error
-        node.log(.error, "node stops", ["reason": "\(error)"])
-        close()
-        onStop(error)
-    }
-
-    /// Stops at once. `completion` runs when the log has ended its last write and the data directory is free.
-    package func close(completion: @escaping () -> Void = {}) {
-        guard closeCompletions?.append(completion) != nil else { return completion() }
-        guard node.phase != .stopped else { return }
-        node.phase = .stopped
-        node.turn = nil
-        tickTimer?.cancel()
-        turns.end()
-        writes.stop()
-        for service in services { service.stop() }
-        // Results that were found in this turn have not reached their callers yet.
-        for answer in answers.take() { answer.complete() }
-        for group in groups {
-            for completion in group.proposals.removeAll() + group.reads.removeAll() {
-                completion(.failure(.shuttingDown))
-            }
-        }
-        backups.close()
-        snapshotSender.close()
-        peers.links.close()
-        router.close()
-        listener.close()
-        server.drain(grace: 0) {}
-        durableLog.close {
-            self.snapshotReceiver.close { self.stores.close { self.admission.close(completion: self.didClose) } }
-        }
-        conditions.resume(now: .max)
-    }
-
-    private func didClose() {
-        stores.directory.close()
-        for completion in closeCompletions.take() ?? [] { completion() }
-    }
-}
-
-/// The node's place in the loop's turn: before that of everything that flushes what it writes. Keeps the cluster alive until it
-/// has ended.
-final class NodeTurns {
-    var cluster: Cluster?
-    private(set) var request: (any TurnRequest)?
-
-    init(_ turns: any Turns) {
-        request = turns.register { [unowned self] in cluster?.turn() }
-    }
-
-    func end() {
-        request?.unregister()
-        request = nil
-        cluster = nil
-    }
-
-    deinit { request?.unregister() }
 }

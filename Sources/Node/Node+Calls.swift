@@ -1,6 +1,8 @@
 import RaftoralBase
+import RaftoralCluster
 import RaftoralMessages
 import RaftoralProtobuf
+import RaftoralRouter
 import RaftoralRuntime
 import RaftoralTransport
 
@@ -104,6 +106,18 @@ extension Node {
     package func call<Request: MethodRequest>(_ request: Request, timeout: Nanoseconds? = nil) async throws(GRPCStatus)
         -> Request.Answer
     {
-        try await cluster.router.call(request, trace: StepTracing.callerTrace, timeout: timeout)
+        if cluster.isRegrouping { await cluster.awaitRegrouping() }
+        let (asked, start) = (cluster, context.clock.now)
+        do throws(GRPCStatus) {
+            return try await asked.router.call(request, trace: StepTracing.callerTrace, timeout: timeout)
+        } catch {
+            // Unlike a client over the wire, the program has no other node to ask while this one changes its group.
+            guard asked.isRegrouping, error.code == .unavailable,
+                Method.all.contains(where: { $0.path == Request.methodPath && $0.isRepeatable })
+            else { throw error }
+            await asked.awaitRegrouping()
+            guard cluster !== asked else { throw error }
+            return try await call(request, timeout: timeout.map { $0 - min($0, context.clock.now - start) })
+        }
     }
 }

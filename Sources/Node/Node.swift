@@ -33,16 +33,33 @@ public final class Node {
         LegacyState.self,
     ]
 
-    let cluster: Cluster
-    package let workflows: Workflows
+    /// Replaced, like `workflows`, when the node changes its group.
+    private(set) var cluster: Cluster
+    package private(set) var workflows: Workflows
+    private let occupant: OccupantSource
     package var auditor: (any Auditor)? { cluster.router.auditor }
 
     private init(_ cluster: Cluster, registry: WorkflowRegistry, coldStores: [any ObjectStore]) {
+        self.cluster = cluster
+        workflows = Self.serveWorkflows(in: cluster, registry: registry, coldStores: coldStores)
+        occupant = OccupantSource(workflows.loopOccupant)
+    }
+
+    private func regroup(to cluster: Cluster, registry: WorkflowRegistry, coldStores: [any ObjectStore]) {
+        let former = workflows
+        self.cluster = cluster
+        workflows = Self.serveWorkflows(in: cluster, registry: registry, coldStores: coldStores)
+        (workflows.zones.files, workflows.machine.probe) = (former.zones.files, former.machine.probe)
+        occupant.replace(by: workflows.loopOccupant)
+    }
+
+    private static func serveWorkflows(in cluster: Cluster, registry: WorkflowRegistry, coldStores: [any ObjectStore])
+        -> Workflows
+    {
         guard let machine = cluster.machine as? EngineMachine else {
             invariantBroken("the cluster has the machine that it was given")
         }
-        self.cluster = cluster
-        workflows = Workflows(cluster.group, machine, registry: registry)
+        let workflows = Workflows(cluster.group, machine, registry: registry)
         workflows.zones.files = SystemZones.read
         workflows.register(on: cluster.router)
         for feature in Self.features { feature.start(in: workflows, cluster.router) }
@@ -50,6 +67,7 @@ public final class Node {
         cluster.add(workflows)
         if let skipper = TestService.start(in: workflows, cluster.router) { cluster.add(skipper) }
         cluster.onCommand = workflows.propose
+        return workflows
     }
 
     /// Starts a node: resumes what the data directory holds, or bootstraps, or joins. Call it on the loop.
@@ -64,20 +82,27 @@ public final class Node {
             configuration, environment: environment, registry: registry, logger: logger, report: report, wire: { _ in })
     }
 
-    /// - Parameter wire: adds to the cluster before it takes its first connection.
+    /// - Parameter wire: adds to the cluster before it takes its first connection. It runs again when the node changes its group.
     package static func start(
         _ configuration: NodeConfiguration, environment: Environment, registry: WorkflowRegistry, logger: Logger,
         report: @escaping (StartEvent) -> Void, coldStores: [any ObjectStore] = [], wire: @escaping (Cluster) -> Void
     ) async throws(NodeError) -> Node {
-        var node: Node?
+        var first: Node?
+        // The cluster keeps the closure below.
+        weak var current: Node?
         let machines = machines(configuration) { logger.notice("\($0)") }
         _ = try await Cluster.start(
             configuration, environment: environment, machines: machines, logger: logger, report: report
-        ) {
-            node = Node($0, registry: registry, coldStores: coldStores)
-            wire($0)
+        ) { cluster in
+            if let current {
+                current.regroup(to: cluster, registry: registry, coldStores: coldStores)
+            } else {
+                first = Node(cluster, registry: registry, coldStores: coldStores)
+                current = first
+            }
+            wire(cluster)
         }
-        guard let node else { throw .stopped }
+        guard let node = first.take() else { throw .stopped }
         return node
     }
 
@@ -129,9 +154,22 @@ public final class Node {
     public func collect(into exposition: inout Exposition) { cluster.collect(into: &exposition) }
 
     package var isCatchingUp: Bool { cluster.isCatchingUp }
-    package var loopOccupant: @Sendable () -> LoopOccupant? { workflows.loopOccupant }
+    package var loopOccupant: @Sendable () -> LoopOccupant? { { [occupant] in occupant.current } }
     package var context: NodeContext { cluster.node }
     package var memberList: MemberList { cluster.memberList }
+}
+
+/// Tells other threads which workflow code has the loop, in whichever group the node is.
+private final class OccupantSource: @unchecked Sendable {
+    // Unchecked, because the lock guards all state.
+    private let lock = Lock()
+    private var read: @Sendable () -> LoopOccupant?
+
+    init(_ read: @escaping @Sendable () -> LoopOccupant?) { self.read = read }
+
+    var current: LoopOccupant? { lock.withLock { read() } }
+
+    func replace(by read: @escaping @Sendable () -> LoopOccupant?) { lock.withLock { self.read = read } }
 }
 
 extension ClusterRestore.Outcome {

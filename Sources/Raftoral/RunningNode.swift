@@ -144,6 +144,7 @@ public final class RunningNode: WorkflowClient {
             }
             if let admin { onAdminListening(admin.address) }
             do throws(NodeError) {
+                var trail: AuditTrail?
                 let node = try await Node.start(
                     configuration, environment: security.environment, registry: workflows, logger: logger,
                     report: report, coldStores: coldStores.value
@@ -151,11 +152,11 @@ public final class RunningNode: WorkflowClient {
                     WebServer.start(in: $0)
                     archive?.value.start(in: $0)
                     SignInCalls.start(in: $0, provider: security.providerClient)
-                    AuditTrail.start(in: $0, output: auditLog, logger: logger)
+                    trail = AuditTrail.start(in: $0, output: auditLog, logger: logger, continuing: trail)
+                    security.report(to: $0.node.problems)
+                    $0.node.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 }
                 node.onStop = { [auditor = node.auditor] error in auditor?.close { onStop(error) } }
-                security.report(to: node.context.problems)
-                node.context.residentByteCount = { ProcessMetrics.byteCounts?.resident ?? 0 }
                 admin?.node = node
                 security.keys?.provider?.maySave = true
                 security.warnIfOpen(configuration.address)

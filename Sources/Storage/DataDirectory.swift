@@ -251,8 +251,12 @@ public final class DataDirectory {
         try dropUnusedData()
     }
 
-    /// Removes the sets of data that are not in use. Their directories stay, empty.
+    /// Removes the sets of data that are not in use, once the one in use has all that it takes from them. Their directories stay, empty.
     private func dropUnusedData() throws(StorageError) {
+        if generation > 0 {
+            try StoreMove(directory: statePath, disk: disk).finish(
+                from: filePath(path, Self.dataName("state", generation - 1)))
+        }
         let unused = try onDisk { () throws(DiskError) in try disk.list(path) }.filter { name in
             Self.dataNames.contains { isGeneration(name, of: $0) && name != Self.dataName($0, generation) }
         }

@@ -60,10 +60,10 @@ final class ClusterSearch {
     func start() async throws(NodeError) -> Cluster {
         try dropUnfinishedState()
         starter.report(.discovering(peers: configuration.peers))
-        starter.gate.substitute = port.server
+        starter.ports.substitute = port.server
         let outcome: Result<Outcome, NodeError>
         do { outcome = .success(try await search()) } catch { outcome = .failure(error) }
-        starter.gate.substitute = nil
+        starter.ports.substitute = nil
         await port.close()
         switch try outcome.get() {
         case .founds(let roster): return try await starter.found(roster, as: rule.own.token, address)

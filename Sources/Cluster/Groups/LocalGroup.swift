@@ -15,6 +15,10 @@ final class LocalGroup: Group, RoutedGroup {
     var fence: Fence?
     /// The membership has none.
     var admission: Admission?
+    /// The node is spare, has this replica only for a split, or does not know the membership yet.
+    var isGuest = false
+    /// The newest split of this group that group 0 has committed.
+    var newestCommittedPlan: GroupID?
     private var deferred: [() -> Void] = []
     private var isRunningDeferred = false
 
@@ -38,7 +42,14 @@ final class LocalGroup: Group, RoutedGroup {
     var milliseconds: Int64 { time.stampMilliseconds(for: raft) }
     var appliedIndex: LogIndex { raft.appliedIndex }
     var protocolLevel: UInt32 { peers.membership.state.protocolLevel }
-    var takesCommands: Bool { raft.damage == nil && disk.fullDisk(of: raft) == nil && fence?.mayServe != false }
+    /// Whether calls may be answered from this replica. One that has missed a committed split still has namespaces that are gone.
+    var servesOwnGroup: Bool {
+        guard let newestCommittedPlan else { return !isGuest }
+        return !isGuest && raft.machine.split?.plan ?? 0 >= newestCommittedPlan
+    }
+    var takesCommands: Bool {
+        raft.damage == nil && servesOwnGroup && disk.fullDisk(of: raft) == nil && fence?.mayServe != false
+    }
     var attempts: AttemptGate? { fence?.attempts }
     var diskProblem: String? { disk.problem(node.clock.now) }
     var proposalCount: Int { raft.proposals.count + deferred.count }
@@ -68,6 +79,17 @@ final class LocalGroup: Group, RoutedGroup {
     ) {
         let completion = measured(commandByteCount: payload.count, answer)
         if let error = obstacle(toProposing: payload, byteCountMax) { return completion(.failure(error)) }
+        add(payload, proposal, completion: completion)
+    }
+
+    /// For the few entries that calls or other groups wait for. They need no lease, and neither load nor the disk's reserve stops them.
+    func proposeUrgently(_ payload: [UInt8], completion: @escaping CallerAnswer.Completion) {
+        if node.phase == .stopped { return completion(.failure(.shuttingDown)) }
+        if let error = sequenceRefusal { return completion(.failure(error)) }
+        add(payload, nil, completion: completion)
+    }
+
+    private func add(_ payload: [UInt8], _ proposal: AnyObject?, completion: @escaping CallerAnswer.Completion) {
         if let proposal { raft.machine.anticipate(proposal) }
         node.proposalSequence += 1
         let origin = ProposalID(node: node.id, incarnation: node.incarnation, sequence: node.proposalSequence)
@@ -111,17 +133,21 @@ final class LocalGroup: Group, RoutedGroup {
         }
         // These entries are few, and a busy node must keep its lease.
         if FenceEntry(payload[...]) != nil { return nil }
+        guard servesOwnGroup else { return .notConfirmed("node \(node.id) serves no workflow group at the moment") }
         if let problem = fence?.problem, VerifyMark(payload[...]) == nil { return .notConfirmed(problem) }
         guard raft.proposals.count < node.limits.node.pendingProposalCountMax,
             raft.proposals.byteCount + byteCount <= node.limits.node.pendingProposalByteCountMax
         else { return .overloaded("node \(node.id) has \(raft.proposals.count) commands waiting: try again later") }
-        guard raft.proposals.distance(to: node.proposalSequence + 1) < raft.machine.recognisedProposalCount else {
-            return .overloaded("node \(node.id) waits for the fate of an older command: try again later")
-        }
+        if let sequenceRefusal { return sequenceRefusal }
         guard !raft.isAheadOfStore else {
             return .overloaded("node \(node.id) waits for its disk to take what was applied: try again later")
         }
         return nil
+    }
+
+    private var sequenceRefusal: CommandError? {
+        if raft.proposals.distance(to: node.proposalSequence + 1) < raft.machine.recognisedProposalCount { return nil }
+        return .overloaded("node \(node.id) waits for the fate of an older command: try again later")
     }
 
     // MARK: - Reads

@@ -4,7 +4,7 @@ import RaftoralStorage
 
 // What the group's state store gets, and what of the log it makes unnecessary.
 extension RaftGroup {
-    private var appliedMetadata: SnapshotMetadata {
+    var appliedMetadata: SnapshotMetadata {
         SnapshotMetadata(index: appliedIndex, term: appliedTerm, confState: configuration)
     }
 

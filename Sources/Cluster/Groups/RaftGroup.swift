@@ -67,6 +67,8 @@ final class RaftGroup {
     var applyEnd = LogIndex(.max)
     /// The entry that was applied last, if it waits for a batch.
     var mark: VerifyMark?
+    /// The split of this group whose new group this node is to found. It applies nothing after that.
+    var ownPlan: GroupID?
     /// Makes the snapshot that a follower is sent; nil as long as there is none.
     var onSnapshotWanted: (RaftGroup) -> Snapshot? = { _ in nil }
     /// Whether a member that has everything up to an index needs no snapshot, though the log here begins later.
@@ -137,6 +139,10 @@ final class RaftGroup {
     var isLeader: Bool { core.role == .leader }
     var leader: NodeID { core.leader }
     var isVoter: Bool { configuration.isVoter(node) }
+    var hasReachedOwnPlan: Bool {
+        guard let ownPlan, !injectedBugs.contains(.foundsFromLateState) else { return false }
+        return machine.split?.plan ?? 0 >= ownPlan
+    }
     var members: [NodeID] {
         let all = configuration.voters + configuration.votersOutgoing + configuration.learners
         return Set(all + configuration.learnersNext).ordered()
@@ -307,7 +313,7 @@ final class RaftGroup {
     private func apply(_ message: Message, _ output: inout Output) -> Bool {
         for entry in message.entries where entry.index > appliedIndex {
             invariant(entry.index == appliedIndex + 1, "entries are applied in order, each once")
-            guard entry.index <= applyEnd else { return false }
+            guard entry.index <= applyEnd, !hasReachedOwnPlan else { return false }
             let before = observer == nil ? nil : configuration
             guard apply(entry, &output) else {
                 lookAhead(after: entry.index)

@@ -31,14 +31,16 @@ extension NodeStarter {
         } catch {
             throw .storage(error)
         }
-        guard identity.groups.ordered() == [.membership, .firstWorkflows] else {
-            throw .joinRefused(reason: "its groups are \(identity.groups), and this program knows only groups 0 and 1")
+        let ids = identity.groups == [.membership] ? [.membership, .spare] : identity.groups.ordered()
+        guard ids.count == 2, ids[0] == .membership, ids[1] != .membership else {
+            throw .joinRefused(
+                reason: "its groups are \(identity.groups), and a node has group 0 and at most one other")
         }
         let membership = MembershipMachine()
         membership.injectedBugs = configuration.injectedBugs
         var (groups, membershipEntries) = ([RaftGroup](), [Entry]())
         var token: UInt64?
-        for id in identity.groups.ordered() {
+        for id in ids {
             let machine = makeMachine(of: id, membership)
             let recovery: GroupRecovery
             do throws(NodeError) { recovery = try await recover(id, into: machine, opened) } catch {
@@ -53,8 +55,9 @@ extension NodeStarter {
         }
         let instance = NodeInstance(
             nodeID: identity.nodeID, incarnation: identity.incarnation, token: token ?? random.next(),
-            positions: groups.map { GroupPosition(groupID: $0.id, index: $0.recoveredEnd) })
-        if members == nil {
+            positions: groups.filter { $0.id != .spare }.map { GroupPosition(groupID: $0.id, index: $0.recoveredEnd) })
+        // A node that changes its group does not wait for members that are down. Each refuses it until it has shaken hands.
+        if members == nil, inheritance == nil {
             let known = StartHandshake.members(membership, membershipEntries)
             try await StartHandshake(
                 environment: environment, limits: configuration.limits, directory: configuration.dataDirectory,
@@ -70,18 +73,27 @@ extension NodeStarter {
                 node: node, instance: instance, directory: dataDirectory, schema: machines.schema,
                 durableLog: opened.log,
                 stores: try groupStores(of: groups), groups: groups, membership: membership), self)
+        try await run(cluster, members: members)
+        return cluster
+    }
+
+    private func run(_ cluster: Cluster, members: Int?) async throws(NodeError) {
+        let (node, groups) = (cluster.node, cluster.groups.filter { $0.id != .spare })
         wire(cluster)
         cluster.begin()
-        gate.isOpen = configuration.development == nil
+        if configuration.development == nil || inheritance != nil { cluster.admitClients() }
+        if inheritance != nil {
+            for voter in groups.flatMap(\.configuration.voters) where voter != node.id { cluster.admission.ask(voter) }
+        }
         // A single voter need not wait for an election timeout.
-        for group in groups where group.configuration.voters == [identity.nodeID] { try? group.core.campaign() }
+        for group in groups where group.configuration.voters == [node.id] { try? group.core.campaign() }
         let patience = environment.clock.now + .milliseconds(configuration.limits.node.proposalTimeoutMilliseconds)
         let isNew = members != nil
         await cluster.wait(until: patience) {
             // The first node of a cluster has nothing to catch up with: it passes health checks once it has started.
             // Its lease may take as long as the archive is down.
             if members == 1 { return cluster.readiness.reasonsBesideFence.isEmpty }
-            return !isNew || cluster.groups.allSatisfy { $0.leader != .none && $0.appliedIndex > 0 }
+            return !isNew || groups.allSatisfy { $0.leader != .none && $0.appliedIndex > 0 }
         }
         // Its disk may have failed, or the cluster removed it, before anybody could be told.
         if let reason = cluster.stopReason { throw reason }
@@ -89,11 +101,11 @@ extension NodeStarter {
         report(.clusterInitialised)
         report(.listening(listener.address))
         report(.runtimeReady)
-        return cluster
+        cluster.replicas.mayRegroup = true
     }
 
     private func openClientPort(of node: NodeContext) {
-        guard let clientPort else { return }
+        guard let clientPort = ports.clientPort else { return }
         clientPort.onFailure = { [weak node] in
             node?.log(.error, "cannot listen on --client-address, and tries again", ["reason": "\($0)"])
         }

@@ -38,26 +38,22 @@ final class NodeStarter {
     let dataDirectory: DataDirectory
     let server: GRPCServer
     let listener: any Listener
-    let gate = Gate()
+    let ports: NodePorts
+    /// Nil unless the node changes its group.
+    let inheritance: Inheritance?
     let turns: NodeTurns
-    private(set) var clientPort: ClientPort?
     var openedLog: DurableLog?
     var openedStores: [GroupID: StateStore] = [:]
     private(set) lazy var log = RateLimitedLogger(
         logger, clock: environment.clock, limits: configuration.limits.telemetry)
     var random: SeededRandom
 
-    /// Until the node serves, whoever connects is turned away at once and tries again.
-    final class Gate {
-        var isOpen = false
-        /// Takes the connections while the node looks for its cluster.
-        var substitute: GRPCServer?
-    }
-
     init(
         _ configuration: NodeConfiguration, environment: Environment, machines: StateMachines, logger: Logger,
-        report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void
+        report: @escaping (StartEvent) -> Void, wire: @escaping (Cluster) -> Void, inheritance: Inheritance? = nil
     ) throws(NodeError) {
+        let ports = inheritance?.ports ?? NodePorts()
+        (self.ports, self.inheritance) = (ports, inheritance)
         self.configuration = configuration
         self.environment = environment
         self.machines = machines
@@ -80,17 +76,13 @@ final class NodeStarter {
             throw .nothingToDo
         }
         turns = NodeTurns(environment.turns)
+        server = GRPCServer(clock: environment.clock, turns: environment.turns, limits: configuration.limits.wire)
+        if let inheritance {
+            listener = inheritance.listener
+            return
+        }
         do throws(NetworkError) {
-            let server = GRPCServer(
-                clock: environment.clock, turns: environment.turns, limits: configuration.limits.wire)
-            self.server = server
-            listener = try environment.network.listen(on: configuration.address) { [gate] connection in
-                if let server = gate.isOpen ? server : gate.substitute {
-                    server.accept(connection)
-                } else {
-                    connection.close()
-                }
-            }
+            listener = try environment.network.listen(on: configuration.address, accept: ports.accept)
         } catch {
             dataDirectory.close()
             throw .cannotBind(error)
@@ -106,7 +98,7 @@ final class NodeStarter {
         turns.end()
         openedLog?.close()
         closeStores()
-        listener.close()
+        if inheritance == nil { listener.close() }
         dataDirectory.close()
     }
 
@@ -118,7 +110,9 @@ final class NodeStarter {
     func start() async throws(NodeError) -> Cluster {
         let advertised = configuration.advertised(bound: listener.address)
         if let address = configuration.clientAddress {
-            do { clientPort = try ClientPort(address, network: environment.network, clock: environment.clock) } catch {
+            do {
+                ports.clientPort = try ClientPort(address, network: environment.network, clock: environment.clock)
+            } catch {
                 throw .cannotBind(error)
             }
         }
@@ -187,10 +181,11 @@ final class NodeStarter {
     }
 
     func openStorage() throws(NodeError) -> OpenedStorage {
+        let archived = dataDirectory.identity?.groups.first { $0 != .membership } ?? .firstWorkflows
         do {
             let (log, recovered) = try DurableLog.open(
                 directory: dataDirectory.logPath, disk: environment.disk, work: environment.work,
-                limits: configuration.limits.log, retaining: configuration.archive == nil ? nil : .firstWorkflows)
+                limits: configuration.limits.log, retaining: configuration.archive == nil ? nil : archived)
             openedLog = log
             return OpenedStorage(log: log, recovered: recovered)
         } catch {

@@ -39,7 +39,7 @@ extension Method {
     }
 
     /// A read that this node answers by itself, and that has no effect.
-    var isRepeatable: Bool {
+    package var isRepeatable: Bool {
         (role == .reader || role == .readerOrWorker) && node == .any
             && ["Get", "List", "Describe", "Search", "Export", "Poll"].contains { [name] in name.hasPrefix($0) }
     }

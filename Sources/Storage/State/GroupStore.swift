@@ -20,7 +20,7 @@ package final class GroupStore {
     private var imageCount = 0
     private var imageIndex: LogIndex = 0
     /// Of the newest batch that is durable.
-    private var writtenIndex: LogIndex
+    package private(set) var writtenIndex: LogIndex
     private var waiters: [(index: LogIndex, completion: (Result<Void, StorageError>) -> Void)] = []
 
     /// Why a batch found no room, once for each such batch; nil once it has found some.

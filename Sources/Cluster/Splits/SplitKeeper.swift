@@ -1,0 +1,149 @@
+import RaftoralBase
+import RaftoralClusterClient
+import RaftoralMessages
+import RaftoralRaft
+
+/// Takes the steps of a split that fall to the leader of either side, and publishes what the group owns. It compares the group's
+/// state with group 0's, so a new leader continues where the last one has stopped, and an entry that was lost is proposed again.
+/// Tests/Models/split.pml checks the rules.
+final class SplitKeeper {
+    /// A split is aborted when its namespaces have been frozen for so long.
+    private static let frozenMillisecondsMax: UInt64 = 5_000
+
+    private let node: NodeContext
+    private let local: LocalGroup
+    private let membershipGroup: LocalGroup
+    private let peers: PeerTable
+    private var preparation: SplitPreparation?
+    /// Followers keep it too, so that a change of the leader does not lengthen the pause.
+    private var frozen: (plan: GroupID, since: Nanoseconds)?
+    private var proposedPlan: GroupID?
+    /// When the next entry may be proposed to each of the two groups; `.max` while one is under way.
+    private var proposeAt = FlatMap<GroupID, Nanoseconds>()
+
+    init(_ local: LocalGroup, membershipGroup: LocalGroup, peers: PeerTable) {
+        (node, self.local, self.membershipGroup, self.peers) = (local.node, local, membershipGroup, peers)
+    }
+
+    private var group: RaftGroup { local.raft }
+    private var state: MembershipState { peers.membership.state }
+    private var bugs: NodeInjectedBugs { group.injectedBugs }
+
+    /// This node leads, a majority has stored an entry of its term, and its machine has all earlier ones.
+    private var isInCharge: Bool {
+        group.isLeader && group.appliedTerm == group.core.term && group.damage == nil && node.phase == .running
+    }
+
+    /// The steps for which calls wait. Call it in each turn of a split.
+    func advance(now: Nanoseconds) {
+        guard let split = group.machine.split, split.phase == .frozen else { return endMissedPlan() }
+        if frozen?.plan != split.plan { frozen = (split.plan, now) }
+        let isNewSide = split.plan == group.id
+        guard isInCharge || isNewSide && bugs.contains(.commitsWithOneCopy), let plan = state.record(of: split.plan)
+        else {
+            return
+        }
+        if plan.phase != .planned {
+            // The nodes of an aborted group delete their copies.
+            if plan.exists || !isNewSide { end(plan, isCommitted: plan.exists) }
+        } else if isNewSide {
+            if bugs.contains(.servesBeforeCommit) { end(plan, isCommitted: true) }
+            propose(.decideSplit(.init(groupID: plan.groupID, isCommitted: true)))
+        } else if let frozen, now >= frozen.since + .milliseconds(Self.frozenMillisecondsMax),
+            !bugs.contains(.neverAbortsSplits)
+        {
+            abort(
+                plan, "its nodes did not form a group within \(Self.frozenMillisecondsMax / 1_000) s: check their logs")
+        }
+    }
+
+    /// A plan that was aborted before it froze is ended too, so that a delayed `split` is refused. A group that was recovered from an
+    /// old replica may even have missed commits.
+    private func endMissedPlan() {
+        guard isInCharge else { return }
+        let last = group.machine.split?.plan ?? 0
+        let missed = state.groups.first { $0.sourceGroupID == group.id && $0.groupID > last && $0.phase != .planned }
+        if let missed { end(missed, isCommitted: missed.exists) }
+    }
+
+    /// The steps before and after the pause.
+    func reconcile(now: Nanoseconds) {
+        advance(now: now)
+        let (plan, split) = (state.plan(from: group.id), group.machine.split)
+        if !isInCharge || preparation?.plan != plan { preparation = nil }
+        guard isInCharge, split?.phase != .frozen, local.servesOwnGroup else { return }
+        publish()
+        guard let plan else { return }
+        let isEnded = split?.plan ?? 0 >= plan.groupID
+        if plan.phase == .planned {
+            guard isEnded else { return prepare(plan, now: now) }
+            abort(plan, group.machine.obstacle(toMoving: plan.namespaces) ?? "its namespaces have changed: try again")
+        } else if isEnded, !group.hasConfChangeInFlight, !plan.founders.contains(where: group.members.contains) {
+            propose(.settleSplit(.init(groupID: plan.groupID)))
+        }
+    }
+
+    private func prepare(_ plan: GroupRecord, now: Nanoseconds) {
+        let preparation = preparation ?? SplitPreparation(plan, local, membershipGroup: membershipGroup, peers: peers)
+        self.preparation = preparation
+        if let obstacle = preparation.obstacle(now: now) { return abort(plan, obstacle) }
+        guard local.takesCommands else { return }
+        preparation.check(now: now) { [weak self] in
+            guard let self, isInCharge, state.record(of: plan.groupID)?.phase == .planned,
+                group.machine.split?.plan ?? 0 < plan.groupID,
+                propose(entry: .split(plan: plan.groupID, founders: plan.founders, namespaces: plan.namespaces))
+            else { return }
+            proposedPlan = plan.groupID
+            node.log(.notice, "splitting the group", ["group": "\(group.id)", "new": "\(plan.groupID)"])
+        }
+    }
+
+    private func end(_ plan: GroupRecord, isCommitted: Bool) {
+        if bugs.contains(.endsOnlyOwnAborts), !isCommitted, proposedPlan != plan.groupID { return }
+        guard propose(entry: .end(plan: plan.groupID, isCommitted: isCommitted, namespaces: plan.namespaces)) else {
+            return
+        }
+        node.log(
+            .notice, "ending a split",
+            ["new": "\(plan.groupID)", "outcome": "\(isCommitted ? "committed" : "aborted")"])
+    }
+
+    private func abort(_ plan: GroupRecord, _ reason: String) {
+        guard propose(.decideSplit(.init(groupID: plan.groupID, isCommitted: false, abortReason: reason))) else {
+            return
+        }
+        node.log(.warning, "aborting a split", ["new": "\(plan.groupID)", "reason": "\(reason)"])
+    }
+
+    /// Group 1 gets the calls that no group claims. It publishes only a name that is claimed under an older number.
+    private func publish() {
+        var owned = group.machine.ownedNamespaces
+        if group.id == .firstWorkflows {
+            let claimed = Set(state.claims.filter { $0.groupID != group.id }.flatMap { $0.namespaces.map(\.name) })
+            owned.removeAll { !claimed.contains($0.name) }
+        }
+        let known = state.claims(of: group.id)
+        guard owned != known?.namespaces ?? [], group.appliedIndex >= known?.appliedIndex ?? 0 else { return }
+        propose(
+            .publishNamespaces(
+                .init(groupID: group.id, appliedIndex: group.appliedIndex, namespaces: owned, nodeID: node.id)))
+    }
+
+    // MARK: - One entry at a time
+
+    private func propose(entry: SplitEntry) -> Bool { propose(group.machine.payload(for: entry), to: local) }
+
+    @discardableResult
+    private func propose(_ command: MembershipCommand) -> Bool { propose(command.encoded(), to: membershipGroup) }
+
+    private func propose(_ payload: @autoclosure () -> [UInt8], to target: LocalGroup) -> Bool {
+        guard node.clock.now >= proposeAt[target.id] ?? 0 else { return false }
+        proposeAt[target.id] = .max
+        target.proposeUrgently(payload()) { [weak self, id = target.id] _ in
+            guard let self else { return }
+            // An entry that is refused, or has no effect, must not be repeated in every turn.
+            proposeAt[id] = node.clock.now + .milliseconds(node.limits.raft.tickMilliseconds)
+        }
+        return true
+    }
+}

@@ -39,7 +39,7 @@ package func waitingForRun<Output, Failure: Error>(
     return try await wait()
 }
 
-/// The body has not begun, because the node has no lease. That does not count as an attempt.
+/// The body has not begun, because the node has no lease or the run is frozen. That does not count as an attempt.
 struct AttemptPostponed: Error {
     /// The pauses between the checks.
     static let pace = RetryPolicy(initialBackoff: .milliseconds(50), backoffMax: .seconds(1))
@@ -52,7 +52,7 @@ extension RunExecution {
         on target: StepExecutor
     ) async throws -> Payload {
         let admitsAttempt = runtime.admitsAttempt
-        guard admitsAttempt() else { throw AttemptPostponed() }
+        guard admitsAttempt(), !runtime.isFrozen(id) else { throw AttemptPostponed() }
         if target == .threadPool, let threads = runtime.stepExecutor {
             let scope = StepScope(run: executor, executor: threads.asUnownedTaskExecutor())
             return try await StepScope.$current.withValue(scope) {

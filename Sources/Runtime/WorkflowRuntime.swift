@@ -65,6 +65,8 @@ public final class WorkflowRuntime {
     public var onMisuse: ((RunID, String) -> Void)?
     /// The lease check before each attempt of a step. It runs on the thread of the step's body.
     package var admitsAttempt: @Sendable () -> Bool = { true }
+    /// No attempt begins while a split may be moving the run, because its next owner would repeat it.
+    package var isFrozen: (RunID) -> Bool = { _ in false }
     /// Set: the code is only checked against what is recorded. Hears of each rest of an execution.
     var onRest: ((RunExecution) -> Void)?
     /// Executions that wait for other runs. They hold no place: those runs may need it.
@@ -127,10 +129,11 @@ public final class WorkflowRuntime {
         startQueued()
     }
 
-    /// Takes up what the machine says this life of the node owns: after a machine has been restored.
+    /// Takes up what the machine says this life of the node owns: after a machine has been restored, and after a split.
     public func resume() {
         guard !isStopped else { return }
-        for run in runs.runs(ownedBy: node, incarnation) { enqueue(run) }
+        for run in runs.runs(ownedBy: node, incarnation)
+        where executions[run] == nil && !parked.contains(run) && !unregistered.contains(run) { enqueue(run) }
         startQueued()
     }
 

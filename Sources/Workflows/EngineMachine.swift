@@ -41,6 +41,12 @@ package final class EngineMachine: StateMachine {
     /// What the store holds is not what the machine's changes build on.
     private var mustReplaceStored = true
 
+    private var turn = Turn.empty
+
+    /// An entry that changes what the group owns has a turn to itself. Effects and answers are made at the end of a turn, and would
+    /// not find the runs of earlier entries: a task that was handed out would never reach its worker.
+    private enum Turn { case empty, used, closed }
+
     private struct WaitingEntry {
         let entry: AppliedEntry
         let content: ProposedCommand.Content
@@ -96,7 +102,7 @@ package final class EngineMachine: StateMachine {
 
     package func apply(_ payload: ArraySlice<UInt8>, _ entry: AppliedEntry, proposal: AnyObject?) -> Bool {
         if applyToFence(payload, entry) { return true }
-        guard !awaitsFetch, !batches.isFull(engine) else { return false }
+        guard !awaitsFetch, turn != .closed, !batches.isFull(engine) else { return false }
         let proposed = proposal.map { unsafeDowncast($0, to: ProposedCommand.self) }
         let hasWaited = waiting.first?.entry.index == entry.index
         guard let content = hasWaited ? waiting.first?.content : content(payload, proposed) else { return true }
@@ -107,9 +113,21 @@ package final class EngineMachine: StateMachine {
             awaitsFetch = true
             return false
         }
+        if case .execution(let command, _, _, _) = content, command.changesOwnership {
+            defer { turn = .closed }
+            guard turn == .empty else { return false }
+        } else {
+            turn = .used
+        }
         if hasWaited { waiting.removeFirst() }
         apply(content, entry, proposed)
         return true
+    }
+
+    /// Returns whether entries may have waited for the next turn.
+    func endTurn() -> Bool {
+        defer { turn = .empty }
+        return turn == .closed
     }
 
     /// Returns false if the entry is for the engine. A command after the stop has no effect, and its proposer gets no result.
@@ -315,6 +333,8 @@ package final class EngineMachine: StateMachine {
                 try stored.database.number("SELECT count(*) FROM namespaces WHERE record IS NULL") > 0
         }
         engine.components = try features.map { try $0.init(stored, in: engine) }
+        // Only group 1 can have data of release 0.1.0.
+        if group != .firstWorkflows { engine.formerRuns = nil }
         return loaded
     }
 

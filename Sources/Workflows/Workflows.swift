@@ -189,6 +189,7 @@ package final class Workflows: GroupService {
         for job in effectJobs { job.handle(effects) }
         if group.isLeader { for case .closed(let index) in effects { logFailure(of: index) } }
         runs.waiters.handle(effects)
+        if engine.split != nil, case .ownershipChanged? = effects.last { ownership.didChangeOwnership() }
         deadlines.advanceDueRuns()
         machine.effects.release(&effects)
     }

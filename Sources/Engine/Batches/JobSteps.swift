@@ -7,6 +7,8 @@ package protocol JobKeeper: Component {
     func didTake(_ step: ExecutionCommand.BatchStep, problem: String?)
     /// A limit refuses the step for now.
     func didPutOff(_ step: ExecutionCommand.BatchStep, reason: String)
+    /// A split has ended, and the jobs of the namespaces that have left go with them.
+    func dropJobs(outside namespaces: Namespaces)
 }
 
 extension ExecutionCommand.BatchStep {

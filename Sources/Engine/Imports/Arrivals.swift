@@ -131,6 +131,7 @@ private struct ArrivingRun {
     private mutating func replace(_ run: Execution, _ change: inout Change) {
         if let hold = run.hold.current { engine.imports.didEnd(hold) }
         state.parent?.run = run.state.parent?.run ?? 0
+        state.firstGroup = run.id.group
         run.version.passCounts(to: &state)
         // The batch that deletes the stored events reports their size.
         engine.scope.storedByteCount -= Int64(run.history.suffix(from: run.storedEventCount + 1).bytes.count)

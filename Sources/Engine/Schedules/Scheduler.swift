@@ -14,8 +14,6 @@ package protocol Scheduler: AnyObject {
     /// A reset has made the run, or an import has released it.
     func didResume(_ run: Execution, at milliseconds: Int64)
     func didDelete(_ namespace: Namespace)
-    /// The group owns the namespaces that a split had frozen.
-    func didThaw(in engine: ExecutionMachine)
 }
 
 package struct ScheduleEntry {

@@ -45,6 +45,7 @@ extension ExecutionCommand.EndSplit: GroupCommand {
         }
         (record.phase, record.namespaces) = (isCommitted ? .committed : .aborted, [])
         engine.split = record
+        for case let jobs as any JobKeeper in engine.components { jobs.dropJobs(outside: engine.namespaces) }
         change.effects.append(.ownershipChanged)
         return .done
     }
@@ -53,6 +54,9 @@ extension ExecutionCommand.EndSplit: GroupCommand {
 extension ExecutionMachine {
     /// This is the new group of a split that is not committed. It has a copy of the old group's state, and owns none of it.
     package var awaitsCommit: Bool { split.map { $0.plan == group && $0.phase != .committed } ?? false }
+
+    /// For work that has found its namespace owned, and has waited since. If it was deleted instead, a repeated call hears that.
+    package func mayHaveMoved(_ number: Namespace.Number) -> Bool { namespaces[number: number] == nil && split != nil }
 
     /// Why these namespaces cannot move to a new group; nil if they can.
     package func obstacle(toMoving records: [NamespaceRecord]) -> String? {
@@ -91,7 +95,6 @@ extension ExecutionMachine {
         renewDeadlines()
         // A search for due runs has passed over the frozen ones.
         if !cache.isComplete { noteUncached(Deadline(milliseconds: 0, run: 0)) }
-        scheduler?.didThaw(in: self)
     }
 
     fileprivate func giveUp(_ moved: [NamespaceRecord], to plan: GroupID, _ change: inout Change) {
@@ -111,6 +114,15 @@ extension ExecutionMachine {
         variables.removeAll()
         if let source = split.source { origins.append(source) }
         thaw()
+    }
+}
+
+extension ExecutionCommand {
+    package var changesOwnership: Bool {
+        switch self {
+        case .split, .endSplit: true
+        default: false
+        }
     }
 }
 

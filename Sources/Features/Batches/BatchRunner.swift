@@ -14,7 +14,8 @@ final class BatchRunners: GroupService {
     init(_ workflows: Workflows) { self.workflows = workflows }
 
     func tick() {
-        let jobs = workflows.group.isLeader ? workflows.engine[Batches.self]?.running ?? [] : []
+        let running = workflows.group.isLeader ? workflows.engine[Batches.self]?.running ?? [] : []
+        let jobs = running.filter { !workflows.engine.mayHaveMoved($0.namespace) }
         for (number, runner) in runners where !jobs.contains(where: { $0.number == number }) {
             runner.restart()
             runners[number] = nil
@@ -128,7 +129,7 @@ private final class BatchRunner {
         workflows.group.propose(.batchStep(step), in: namespace, by: principal) { [self, round] result in
             proposalCount -= 1
             guard round == self.round, (try? result.get()) != .done else { return }
-            guard case .success(.refused(let rejection)) = result else { return restart() }
+            guard case .success(.refused(let rejection)) = result, rejection != .moved else { return restart() }
             if case .exhausted = rejection { return rest(at: asked.doneCount) }
             attempts = (asked.doneCount, attempts.doneCount == asked.doneCount ? attempts.count + 1 : 1)
             window = min(window, 16)

@@ -84,7 +84,7 @@ package final class Batches: Feature, JobKeeper {
             guard known.fingerprint != start.fingerprint else { return }
             throw .precondition("another batch job has the id '\(id)' already: choose a new id")
         }
-        let orphans = running.filter { engine.namespaces[number: $0.namespace] == nil }.map(\.number)
+        let orphans = running.filter { engine.namespaces[held: $0.namespace] == nil }.map(\.number)
         running.removeAll { orphans.contains($0.number) }
         changed.formUnion(orphans)
         guard running.count < Self.jobCountMax,
@@ -138,6 +138,13 @@ package final class Batches: Feature, JobKeeper {
             $0.number == step.job && $0.namespace == namespace && $0.doneCount == step.doneCount
                 && $0.partCount == step.partCount
         }
+    }
+
+    package func dropJobs(outside namespaces: Namespaces) {
+        func hasLeft(_ job: BatchJob) -> Bool { namespaces[held: job.namespace] == nil }
+        changed.formUnion((running + ended).filter(hasLeft).map(\.number))
+        running.removeAll(where: hasLeft)
+        ended.removeAll(where: hasLeft)
     }
 
     package func didPutOff(_ step: ExecutionCommand.BatchStep, reason: String) {

@@ -80,6 +80,7 @@ struct ColdObject: Sendable {
     }
 
     func run(in namespace: NamespaceRecord) throws -> Execution {
-        try Execution(exported: state, id: RunID(group: .firstWorkflows, index: index), history: history, in: namespace)
+        try Execution(
+            exported: state, id: RunID(group: state.firstGroup, index: index), history: history, in: namespace)
     }
 }

@@ -53,7 +53,7 @@ struct DeploymentCalls {
     private func read(
         _ name: String, in namespace: String, for call: any ServiceCall, _ body: @escaping (DeploymentRecord?) -> Void
     ) {
-        workflows.read(for: call) { body($0.namespaces[namespace]?.deployments?[name]) }
+        workflows.read(namespace, for: call) { body($0.deployments?[name]) }
     }
 
     // MARK: - Deployments
@@ -77,8 +77,8 @@ struct DeploymentCalls {
 
     /// The token of a page is the last name of the page before it.
     func list(_ call: any ServiceCall, _ request: Temporal.ListWorkerDeploymentsRequest) {
-        workflows.read(for: call) { engine in
-            let rest = (engine.namespaces[request.namespaceName]?.deployments?.all ?? []).drop {
+        workflows.read(request.namespaceName, for: call) { namespace in
+            let rest = (namespace.deployments?.all ?? []).drop {
                 !request.nextPageToken.lexicographicallyPrecedes($0.name.utf8)
             }
             let page = rest.prefix(

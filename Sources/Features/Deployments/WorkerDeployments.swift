@@ -21,10 +21,10 @@ package final class WorkerDeployments: Feature {
     package init(_ stored: StoredState?, in engine: ExecutionMachine) throws {
         try stored?.database.each("SELECT record FROM deployments") { row in
             let record = try DeploymentRecord(stored: row.bytes(0))
-            engine.namespaces[number: record.namespace]?.restore(record)
+            engine.namespaces[held: record.namespace]?.restore(record)
         }
         try stored?.database.each("SELECT namespace, version, count, pinned FROM version_counts") { row in
-            engine.namespaces[number: Namespace.Number(clamping: row.integer(0))]?
+            engine.namespaces[held: Namespace.Number(clamping: row.integer(0))]?
                 .restore(
                     runCount: Int(Int32(clamping: row.integer(2))),
                     of: VersionUse(WorkerVersion(row.text(1)), isPinned: row.integer(3) == 1))
@@ -39,7 +39,7 @@ package final class WorkerDeployments: Feature {
     package func fill(_ batch: inout StateBatch, from engine: ExecutionMachine) {
         var changes = engine.deploymentChanges
         engine.deploymentChanges = DeploymentChanges()
-        for namespace in batch.replacesMachine ? engine.namespaces.all : [] {
+        for namespace in batch.replacesMachine ? engine.namespaces.held : [] {
             guard let deployments = namespace.deployments else { continue }
             changes.records[namespace.number] = Set(deployments.all.map { UTF8Key($0.name) })
             changes.counts[namespace.number] = Set(deployments.runCounts.keys)
@@ -51,7 +51,7 @@ package final class WorkerDeployments: Feature {
         for (number, names) in changes.records.ordered(by: { $0.key < $1.key }) {
             for name in names.ordered() {
                 let key: [StateValue] = [.int(number), .text(name.text)]
-                if let record = engine.namespaces[number: number]?.deployments?[name.text] {
+                if let record = engine.namespaces[held: number]?.deployments?[name.text] {
                     batch.execute(
                         "INSERT OR REPLACE INTO deployments VALUES (?, ?, ?)", key + [.bytes(record.encoded())])
                 } else {
@@ -62,7 +62,7 @@ package final class WorkerDeployments: Feature {
         for (number, uses) in changes.counts.ordered(by: { $0.key < $1.key }) {
             for use in uses.ordered() {
                 let key: [StateValue] = [.int(number), .text(use.version.text), .integer(use.isPinned ? 1 : 0)]
-                if let count = engine.namespaces[number: number]?.deployments?.runCounts[use] {
+                if let count = engine.namespaces[held: number]?.deployments?.runCounts[use] {
                     batch.execute("INSERT OR REPLACE INTO version_counts VALUES (?, ?, ?, ?)", key + [.int(count)])
                 } else {
                     batch.execute("DELETE FROM version_counts WHERE namespace = ? AND version = ? AND pinned = ?", key)

@@ -14,8 +14,9 @@ extension WaitSurvey {
         let reasons = Dictionary(entries.map { ($0.group.id, $0.reason) }) { first, _ in first }
         var waits: [RunWait] = []
         for id in ids {
-            let name = RunID(id).flatMap { $0.group == group ? RunName.index($0.index) : nil } ?? .runID(UTF8Key(id))
-            guard let index = try RunReader(database, group: group).index(of: name), let run = try run(index),
+            let reader = RunReader(database, group: group)
+            let name = try reader.name(ofShortID: id) ?? .runID(UTF8Key(id))
+            guard let index = try reader.index(of: name), let run = try run(index),
                 run.state.namespace == namespace, var wait = try wait(of: run, reasons)
             else { continue }
             wait.runID = id

@@ -42,7 +42,7 @@ final class RunCounter: GroupService {
                 ]
             ) { LogIndex($0.number(0)) }
         } completion: { [self] result in
-            guard let runs = try? result.get(), group.isLeader, !namespace.isDeleted else {
+            guard let runs = try? result.get(), group.isLeader, namespace.isOwned else {
                 isBusy = false
                 return
             }
@@ -54,6 +54,7 @@ final class RunCounter: GroupService {
             for run in runs {
                 group.propose(.admit(run: run, onlyCounts: true)) { [self] result in
                     if case .failure = result { hasFailed = true }
+                    if case .success(.refused(.moved)) = result { hasFailed = true }
                     leftCount -= 1
                     guard leftCount == 0 else { return }
                     if hasFailed { isBusy = false } else { count(limit, in: namespace, after: next) }

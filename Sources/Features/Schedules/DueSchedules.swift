@@ -86,7 +86,7 @@ struct DueSchedules {
         var namespaces: Set<Namespace.Number> = []
         firsts.ascending {
             guard $0.milliseconds <= now else { return false }
-            namespaces.insert($0.namespace)
+            if !engine.mayHaveMoved($0.namespace) { namespaces.insert($0.namespace) }
             return namespaces.count < countMax
         }
         for queue in queues.keys where !admitted(of: queue, dueBy: now, engine, countMax: 1).isEmpty {

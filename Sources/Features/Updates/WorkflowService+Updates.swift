@@ -6,7 +6,8 @@ import RaftoralWorkflows
 
 // Raftoral's own API waits for the outcome of an update as long as its caller does.
 extension WorkflowService {
-    func update(_ call: any ServiceCall, _ request: UpdateWorkflowRequest) {
+    func update(_ caller: any ServiceCall, _ request: UpdateWorkflowRequest) {
+        let call: any ServiceCall = request.requestID.isEmpty ? NamelessUpdateCall(caller) : caller
         guard !request.name.isEmpty else { return call.fail(.invalidArgument, "the update's name is empty") }
         let texts = [request.name, request.requestID]
         let byteCountMax = node.limits.workflow.identifierByteCountMax

@@ -100,10 +100,14 @@ extension Test {
     func sql(runID column: SQL) -> SQL {
         guard case .oneOf(let values) = self else { return sql(column) }
         let uuids = values.map { value -> SQL in
-            guard case .text(let text) = value, let run = RunID(text), run.group == .firstWorkflows else {
+            guard case .text(let text) = value, let run = RunID(text), run.group >= .firstWorkflows else {
                 return "\(value)"
             }
-            return "coalesce((SELECT run_id FROM run_states WHERE run = \(Int64(clamping: run.index.rawValue))), '-')"
+            // A run that a split has brought has the id of an earlier group.
+            return """
+                coalesce((SELECT run_id FROM run_states WHERE run = \(Int64(clamping: run.index.rawValue))
+                AND \(Int64(clamping: run.group.rawValue)) <= (SELECT group_id FROM head)), '-')
+                """
         }
         return "\(column) IN (\(uuids, separator: ", "))"
     }

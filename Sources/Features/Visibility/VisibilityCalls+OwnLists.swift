@@ -20,7 +20,9 @@ extension VisibilityCalls {
         }
         let after = request.query.isEmpty ? RunID(request.pageToken) : nil
         let position = request.query.isEmpty ? nil : ListPosition(hexadecimal: request.pageToken)
-        guard request.pageToken.isEmpty || after?.group == workflows.group.id || position != nil else {
+        // The page before may have come from a group that this one has split from.
+        let isOfThisLog = after.map { $0.group >= .firstWorkflows && $0.group <= workflows.group.id } ?? false
+        guard request.pageToken.isEmpty || isOfThisLog || position != nil else {
             return call.fail(
                 .invalidArgument, "page_token '\(request.pageToken.prefix(100))' is not one that ListWorkflows gave")
         }

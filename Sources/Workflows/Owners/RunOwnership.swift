@@ -51,6 +51,9 @@ final class RunOwnership {
             { run, reason in machine.run(run).map { node.log(.warning, message, of: $0, ["reason": "\(reason)"]) } }
         }
         if let attempts = group.attempts { runtime.admitsAttempt = { attempts.admitsAttempt() } }
+        runtime.isFrozen = {
+            machine.engine.split != nil && machine.engine.cache[$0.index]?.namespace?.isFrozen == true
+        }
         runtime.onMessage = logger("a run does not advance")
         runtime.onMisuse = logger("a call of a workflow did nothing")
         runtime.onPark = { id in
@@ -91,8 +94,11 @@ final class RunOwnership {
             case .ended(let run): logFailure(of: run)
             case .ownerChanged: node.reconcileSoon()
             case .completed(let id, _), .cancelRequested(let id):
-                // A parked run may belong to an earlier incarnation.
-                if let run = machine.run(id), run.owner == node.id, run.ownerIncarnation != node.incarnation {
+                // A parked run may belong to an earlier incarnation, or to a node of the group that it has left.
+                if let run = machine.run(id),
+                    run.owner == node.id
+                        ? run.ownerIncarnation != node.incarnation : id.group != group.id && isStranger(run.owner)
+                {
                     node.reconcileSoon()
                 }
             case .execute(let id) where lastIndexOfEarlierIncarnations != nil:
@@ -112,6 +118,12 @@ final class RunOwnership {
         losses = OwnerLosses()
     }
 
+    /// Executions rest through a freeze, so an aborted split repeats no step. Runs whose turn came meanwhile were passed over.
+    func didChangeOwnership() {
+        runtime.resume()
+        node.reconcileSoon()
+    }
+
     private func logFailure(of id: RunID) {
         guard let run = machine.run(id), run.owner == node.id, run.status == .failed || run.status == .timedOut,
             node.clock.wallMilliseconds &- run.endedMilliseconds < Self.recentFailureMilliseconds
@@ -124,7 +136,9 @@ final class RunOwnership {
     // MARK: - Owners
 
     func reconcile(now: Nanoseconds) {
-        guard node.phase == .running, group.leader != .none, group.takesCommands else { return }
+        guard node.phase == .running, group.leader != .none, group.takesCommands, !machine.engine.awaitsCommit else {
+            return
+        }
         readLastIndexOfEarlierIncarnations()
         if !group.isRemoved { claimOwnRuns() }
         if group.isLeader { reassignRuns(now: now) }
@@ -163,6 +177,8 @@ final class RunOwnership {
             for id in ids where !claimsInFlight.contains(id) && !machine.needsFetch(id) {
                 guard let run = machine.run(id) else {
                     machine.engine.dropOwner(of: id, owner)
+                    // After a split, many such runs may stand before those that need an owner.
+                    if machine.engine.split != nil { node.reconcileSoon() }
                     continue
                 }
                 if run.owner == owner, run.status == .running { body(run) }
@@ -182,21 +198,24 @@ final class RunOwnership {
     private func reassignRuns(now: Nanoseconds) {
         // A new leader has to hear from every member first.
         let timeout = Nanoseconds.milliseconds(limits.ownerFailureMilliseconds)
-        guard now >= group.leadingSince + timeout else { return }
+        let hasHeardAll = now >= group.leadingSince + timeout
         let able = group.members.filter { group.failureTime(of: $0) < timeout }
         guard !able.isEmpty else { return }
-        for owner in machine.engine.functionOwners where !able.contains(owner) {
+        for owner in machine.engine.functionOwners where !able.contains(owner) && (hasHeardAll || isStranger(owner)) {
             guard claimsInFlight.count < limits.claimBatchCountMax else { return }
             let failure = group.failureTime(of: owner)
             withRuns(
                 machine.engine.functions(ownedBy: owner, limit: limits.claimBatchCountMax + losses.count), of: owner
             ) { [self] run in
-                if mayLose(run, after: failure) {
+                if isStranger(owner) || mayLose(run, after: failure) {
                     changeOwner(of: run, to: able[Int(run.id.index.rawValue % UInt64(able.count))])
                 }
             }
         }
     }
+
+    /// The runs that a split has brought belong to nodes of the old group. These are alive, but will never execute them.
+    private func isStranger(_ owner: NodeID) -> Bool { machine.engine.split != nil && !group.members.contains(owner) }
 
     /// A run that has lost owners in its present step is moved late: its step may be what blocks or ends them, and would
     /// take down the next one, too. Meanwhile the owner may come back.

@@ -87,6 +87,7 @@ package struct WorkflowService: NamespaceService {
             switch outcome {
             case .success(.started(let run, let workflowID)):
                 call.respond(StartWorkflowResponse(workflowID: workflowID, runID: run, runUUID: uuid(of: run) ?? ""))
+            case .success(.refused(.moved)): call.failAsMoved()
             case .success(let result): call.fail(result.status.code, result.status.message + uuidNote(for: result))
             case .failure(let failure): call.fail(failure)
             }

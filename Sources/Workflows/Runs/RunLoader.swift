@@ -44,6 +44,7 @@ package final class RunLoader {
     }
 
     func didTurn() {
+        if machine.endTurn() { group.node.requestTurn() }
         if machine.blockedIndex == nil || machine.blockedIndex != evictedBefore {
             evictedBefore = machine.blockedIndex
             machine.engine.evict(release: release)

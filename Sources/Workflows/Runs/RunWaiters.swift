@@ -58,16 +58,18 @@ package final class RunWaiters {
 
     func handle(_ effects: [ExecutionEffect]) {
         guard count > 0 else { return }
+        var concernsAll = false
         for effect in effects {
             switch effect {
             case .updateRejected(let run, let updateID, let failure):
                 recheck(run, Rejection(updateID: updateID, failure: failure))
             case .updateAborted(let run, let updateID): recheck(run, Rejection(updateID: updateID, failure: nil))
             case .changed(let run) where followerCount > 0, .closed(let run): recheck(run)
-            case .namespaceDeleted: recheckAll()
+            case .namespaceDeleted, .ownershipChanged: concernsAll = true
             default: continue
             }
         }
+        if concernsAll { recheckAll() }
     }
 
     /// After a snapshot, anything may have happened.

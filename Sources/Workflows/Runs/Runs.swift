@@ -1,5 +1,5 @@
 import RaftoralBase
-import RaftoralCluster
+@_spi(Injected) import RaftoralCluster
 import RaftoralEngine
 import RaftoralEngineMessages
 import RaftoralRouter
@@ -36,7 +36,8 @@ package final class Runs {
 
     // MARK: - Finding
 
-    /// Gives `body` the run; nil when there is none. The call fails when the store cannot be read, or an import may yet bring the run.
+    /// Gives `body` the run; nil when there is none. The call fails when the store cannot be read, the namespace has moved, or an
+    /// import may yet bring the run.
     package func lookUp(
         _ name: Name, in namespace: String, for call: any ServiceCall, _ body: @escaping (Execution?) -> Void
     ) {
@@ -59,7 +60,11 @@ package final class Runs {
         _ name: Name, in namespace: String, while isWanted: @escaping () -> Bool,
         completion: @escaping (Result<Execution?, GRPCStatus>) -> Void
     ) {
-        guard let number = engine.namespaces[namespace]?.number else { return completion(.success(nil)) }
+        guard let number = engine.namespaces[namespace]?.number else {
+            let hasMoved =
+                engine.hasMoved(namespace) && !group.node.configuration.injectedBugs.contains(.readsMovedRuns)
+            return completion(hasMoved ? .failure(.moved) : .success(nil))
+        }
         let section = if case .standalone(let kind, _, _) = name { kind.section(of: number) } else { number }
         let (key, workflowID): (RunName, String) =
             switch name {
@@ -137,9 +142,10 @@ package final class Runs {
             } catch {
                 throw error as? StorageError ?? .damaged(file: database.path, offset: 0, reason: "\(error)")
             }
-        } completion: { events in
+        } completion: { [self] events in
             run.with(events) {
                 if run.history.has(id) { return body() }
+                if engine.mayHaveMoved(run.state.namespace) { return call.failAsMoved() }
                 if run.namespace?.exportsRuns == true {
                     return call.fail(.unavailable, "the workflow has left the nodes while it was read: try again")
                 }
@@ -177,8 +183,11 @@ package final class Runs {
         call.onCancel = { cancellation.set() }
         read(
             after: mayBeStale && group.diskProblem != nil ? 0 : engine.changedIndex, until: cancellation, for: call,
-            query, always: timer.cancel,
-            completion: completion)
+            query, always: timer.cancel
+        ) { [self] output in
+            // The store may have deleted a part of what has moved.
+            if let namespace, engine.mayHaveMoved(namespace) { call.failAsMoved() } else { completion(output) }
+        }
     }
 
     private func read<Output: Sendable>(
@@ -228,10 +237,17 @@ package final class Runs {
         guard group.node.phase == .running else { return call.fail(CommandError.shuttingDown) }
         if let status = call.obstacle(toWaitingBeside: waiters.count, on: group.node) { return call.fail(status) }
         if !namesRun { call.forbidRepetition() }
-        let index = run.id.index
+        let (index, namespace) = (run.id.index, run.state.namespace)
+        // The answer after a timeout names the run, which a repetition in another group might not find again.
+        let earlyAnswer = namesRun ? nil : timeout?.action
+        if engine.mayHaveMoved(namespace) { return earlyAnswer?() ?? call.failAsMoved() }
         let waiter = RunWaiters.Waiter(call, followsChanges: followsChanges) { [self] rejection in
-            if let current = engine.cache[index], current.namespace?.isDeleted == false {
+            if let current = engine.cache[index], current.namespace?.isOwned == true {
                 return answer(current, rejection)
+            }
+            if engine.mayHaveMoved(namespace) {
+                earlyAnswer?() ?? call.failAsMoved()
+                return true
             }
             guard engine.cache[index] == nil, !engine.cache.isAbsent(.index(index)) else {
                 call.fail(.notFound, "the workflow has been deleted")

@@ -40,13 +40,21 @@ package struct RunReader {
         }
     }
 
+    /// Nil unless the text is the `RunID` of a run. One that a split has brought has the id of an earlier group.
+    package func name(ofShortID text: String) throws(StorageError) -> RunName? {
+        guard let id = RunID(text), id.group <= group else { return nil }
+        if case .success(let run)? = try runWithoutEvents(id.index), run.id != id { return nil }
+        return .index(id.index)
+    }
+
     /// Without events, from a row that begins with `columns`.
     package func run(from row: StateStatement) throws -> Execution {
-        let id = RunID(group: group, index: LogIndex(row.number(0)))
-        guard let state = try database.state(row.bytes(3), of: id.index), row.integer(1) >= 0, row.integer(1) < .max
+        let index = LogIndex(row.number(0))
+        guard let state = try database.state(row.bytes(3), of: index), row.integer(1) >= 0, row.integer(1) < .max
         else {
-            throw ImpossibleContent("the state of run \(id) cannot be decoded")
+            throw ImpossibleContent("the state of run \(RunID(group: group, index: index)) cannot be decoded")
         }
+        let id = RunID(group: state.firstGroup, index: index)
         return Execution(of: state, id: id, eventCount: row.integer(1), historyByteCount: Int(row.integer(2)))
     }
 
@@ -68,7 +76,7 @@ package struct RunReader {
         -> Execution?
     {
         let name =
-            RunID(id).flatMap { $0.group == group ? RunName.index($0.index) : nil }
+            try self.name(ofShortID: id)
             ?? RunName(workflowID: workflowID, runID: id, in: namespace)
         guard let index = try index(of: name), case .success(let run)? = try runWithoutEvents(index),
             run.state.namespace == namespace, run.kind == .workflow, !run.state.isDeleted,

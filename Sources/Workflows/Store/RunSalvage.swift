@@ -89,7 +89,10 @@ struct RunSalvage {
 
     /// Nil if it is deleted.
     private func namespace(of run: Execution) throws(StorageError) -> String? {
-        if run.state.namespace == 0 { return defaultNamespace }
+        if run.state.namespace == 0 {
+            let hasMoved = try target.number("SELECT count(*) FROM namespaces WHERE number = 0 AND record IS NULL") > 0
+            return hasMoved ? nil : defaultNamespace
+        }
         let sql = "SELECT name FROM namespaces WHERE number = ? AND record IS NOT NULL"
         return try target.first(sql, [.int(run.state.namespace)]) { $0.text(0) }
     }

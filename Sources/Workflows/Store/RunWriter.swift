@@ -173,7 +173,7 @@ package struct RunWriter {
     }
 
     private func view(of state: ExecutionState, _ stored: StoredExecution) -> Execution {
-        let id = RunID(group: .firstWorkflows, index: stored.index)
+        let id = RunID(group: state.firstGroup, index: stored.index)
         let run = Execution(
             of: state, id: id, eventCount: stored.events.lastID, historyByteCount: stored.historyByteCount)
         run.workflowHash = stored.workflowHash

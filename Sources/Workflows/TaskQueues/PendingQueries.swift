@@ -235,6 +235,11 @@ final class PendingQueries {
         }
     }
 
+    func failMoved() {
+        let moved = queries.filter { dispatcher.engine.mayHaveMoved($0.value.run.state.namespace) }
+        for number in moved.keys.ordered() { remove(number)?.call.failAsMoved() }
+    }
+
     func failAll() {
         for number in queries.keys.ordered() { remove(number)?.call.sendToLeader() }
     }

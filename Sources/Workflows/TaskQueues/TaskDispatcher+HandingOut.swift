@@ -63,6 +63,7 @@ extension TaskDispatcher {
         polls.reserveForReclaim(poller)
         let requestID = offered.add(poller, on: node)
         group.propose(.reclaimTask(token: token, requestID: requestID)) { [self] result in
+            if case .success(.refused(.moved)) = result { recentTasks.add(token, of: PollCopy(poller.call), now: now) }
             if hasMissed(requestID, poller, result.commandError), result.commandError == nil { orElse() }
         }
     }

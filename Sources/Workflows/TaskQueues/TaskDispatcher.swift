@@ -88,6 +88,15 @@ package final class TaskDispatcher {
         queries.failAll()
     }
 
+    /// Polls and queries follow their namespace. The store has the tasks of one that the group owns again.
+    private func followOwnership() {
+        knowsAllQueues = false
+        let left = queues.values.filter { engine.mayHaveMoved($0.key.namespace) }
+        for call in drop(left.ordered { $0.key < $1.key }) { call.failAsMoved() }
+        queries.failMoved()
+        resumeAdmissions()
+    }
+
     /// Returns the calls of the polls that have waited in these queues.
     private func drop(_ old: [TaskQueue]) -> [any ServiceCall] {
         let calls = polls.removeAll(from: old)
@@ -126,7 +135,9 @@ package final class TaskDispatcher {
             case .changed(let index): queries.runChanged(index)
             case .queriesAnswered(let index, let results): queries.answer(results, of: index)
             case .queriesTooLarge(let index): queries.failCarried(of: index)
+            case .ownershipChanged: followOwnership()
             case .namespaceDeleted(let number):
+                if case .ownershipChanged? = effects.last { continue }
                 for call in drop(queues.values.filter { $0.key.namespace == number }.ordered { $0.key < $1.key }) {
                     call.fail(.notFound, "the namespace has been deleted")
                 }
@@ -158,7 +169,7 @@ package final class TaskDispatcher {
         guard isUncached(entry.stored.position.run) else {
             return enqueue(entry.task, mayStick: mayStick, isFirst: isFirst)
         }
-        guard entries[entry.task] == nil else { return }
+        guard entries[entry.task] == nil, !engine.mayHaveMoved(entry.stored.queue.namespace) else { return }
         add(.init(entry.task, entry.stored), to: destination(of: entry.stored), isFirst: isFirst)
     }
 
@@ -231,6 +242,7 @@ package final class TaskDispatcher {
 
     func poll(_ poller: Poller, ratePerSecond: Double? = nil) {
         guard !poller.call.isCancelled else { return }
+        if engine.mayHaveMoved(poller.key.namespace) { return poller.end().failAsMoved() }
         let copy = PollCopy(poller.call)
         if let token = recentTasks.take(copy) {
             return reclaim(token, for: poller) { [weak weakTarget] in
@@ -266,6 +278,7 @@ package final class TaskDispatcher {
     /// The poll has not got the task for which it was reserved. It waits again, or is answered.
     func returnToQueue(_ poller: Poller) {
         guard !poller.call.isCancelled else { return }
+        if engine.mayHaveMoved(poller.key.namespace) { return poller.end().failAsMoved() }
         guard isLeading else { return poller.end().sendToLeader() }
         // An entry of a former leader may have handed it a task while it was reserved.
         guard let token = recentTasks.take(PollCopy(poller.call)) else { return release(poller) }
@@ -347,7 +360,9 @@ package final class TaskDispatcher {
     /// Proposes a command until it is applied or another node leads. Applied a second time it does nothing.
     func proposeUntilApplied(_ command: ExecutionCommand) {
         group.propose(command) { [weak weakTarget] result in
-            guard case .failure = result, let node = weakTarget?.object.node, node.phase == .running else { return }
+            // A frozen run takes it if the split is aborted.
+            if case .success(let outcome) = result, outcome != .refused(.moved) { return }
+            guard let node = weakTarget?.object.node, node.phase == .running else { return }
             _ = node.clock.schedule(after: .milliseconds(200)) { [weak weakTarget] in
                 weakTarget?.object.proposeUntilApplied(command)
             }

@@ -57,7 +57,7 @@ struct CallbackResends {
         }
         guard request.workflowID.isEmpty, request.run.isEmpty else {
             let name =
-                RunID(request.run).flatMap { $0.group == group ? RunName.index($0.index) : nil }
+                try reader.name(ofShortID: request.run)
                 ?? RunName(workflowID: request.workflowID, runID: request.run, in: namespace)
             guard let index = try reader.index(of: name), try add(index) else { return nil }
             return page

@@ -89,7 +89,7 @@ final class StoreRepairTests: ClusterOfThree {
 
     func test_aDamagedJournalIsRepairedAndItsStoreIsNoImageMeanwhile() throws {
         let (victim, leader) = (try follower(), try leader())
-        let store = try XCTUnwrap(victim.node?.cluster.localGroup.store)
+        let store = try XCTUnwrap(victim.node?.cluster.stores[1])
         letTimePass(.seconds(1))
         // A frozen store keeps its batches in the journal.
         store.freeze { _ in }

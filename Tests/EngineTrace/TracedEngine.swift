@@ -115,10 +115,11 @@ package final class TracedEngine {
     /// The replicated state besides runs.
     var records: [(name: String, message: any ProtobufMessage)] {
         var records: [(name: String, message: any ProtobufMessage)] = [("machine", machine.storedState)]
-        for namespace in machine.namespaces.all {
+        for namespace in machine.namespaces.held {
             records.append(("namespace \(namespace.name)", namespace.record))
             for record in namespace.deployments?.all ?? [] { records.append(("deployment \(record.name)", record)) }
         }
+        for stub in machine.namespaces.stubs.all { records.append(("stub \(stub.name)", stub)) }
         for endpoint in machine.endpoints.all { records.append(("endpoint \(endpoint.id)", endpoint)) }
         return records + features.flatMap(\.records)
     }

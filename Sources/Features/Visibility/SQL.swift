@@ -106,7 +106,7 @@ extension Test {
             // A run that a split has brought has the id of an earlier group.
             return """
                 coalesce((SELECT run_id FROM run_states WHERE run = \(Int64(clamping: run.index.rawValue))
-                AND \(Int64(clamping: run.group.rawValue)) <= (SELECT group_id FROM head)), '-')
+                AND \(Int64(clamping: run.group.rawValue)) <= (SELECT "group" FROM head)), '-')
                 """
         }
         return "\(column) IN (\(uuids, separator: ", "))"

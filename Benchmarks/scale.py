@@ -1,6 +1,6 @@
 """`make bench-scale`: what the busiest node spends on each workflow of the cluster, with 1, 2 and 4 groups of three nodes.
 
-Each group has one namespace with one queue, at the same rate, so that batches stay alike. Exits with 1 if 4 groups miss a bound."""
+Each group has one namespace at the same rate, so that batches stay alike. Exits with 1 if 4 groups miss a bound."""
 
 from __future__ import annotations
 
@@ -17,6 +17,8 @@ from measure import PROGRAMS, ROOT, cpu_seconds, isolate, print_circumstances, t
 
 PROCESSOR_RATIO_MAX = 1 / 3
 DISK_RATIO_MAX = 0.3
+# Busy waiting would count as work.
+NO_SPINNING = "--no-busy-wait"
 
 
 class Cost(NamedTuple):
@@ -27,11 +29,11 @@ class Cost(NamedTuple):
 
 def start(folder: pathlib.Path, group_count: int, stack: contextlib.ExitStack) -> list[Node]:
     program = PROGRAMS / "raftoral"
-    first = stack.enter_context(Node(program, folder / "node-0", "--bootstrap"))
-    nodes = [first, *(stack.enter_context(first.joined(f"node-{number}")) for number in (1, 2))]
+    first = stack.enter_context(Node(program, folder / "node-0", "--bootstrap", NO_SPINNING))
+    nodes = [first, *(stack.enter_context(first.joined(f"node-{number}", NO_SPINNING)) for number in (1, 2))]
     for group in range(1, group_count + 1):
         while len(nodes) < 3 * group:
-            nodes.append(stack.enter_context(Node(program, folder / f"node-{len(nodes)}", "--peers", first.address, "--spare")))
+            nodes.append(stack.enter_context(Node(program, folder / f"node-{len(nodes)}", "--peers", first.address, "--spare", NO_SPINNING)))
         if group > 1:
             first.command("group", "add")
         first.command("namespace", "create", f"shop-{group}", "--group", group)

@@ -224,7 +224,7 @@ def test_an_upgraded_cluster_is_split_with_its_running_workflows(processes, prev
     flight.advance()
 
     def swift_run_id():
-        return nodes[0].workflows.DescribeWorkflow(pb.DescribeWorkflowRequest(workflow_id="swift-waits"), timeout=PATIENCE).info.run_id
+        return nodes[0].workflows.DescribeWorkflow(pb.DescribeWorkflowRequest(workflow_id="swift-waits"), timeout=PATIENCE).summary.run_id
 
     run_id = swift_run_id()
     for place in range(3):

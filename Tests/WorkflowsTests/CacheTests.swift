@@ -1,5 +1,6 @@
 import Foundation
 import RaftoralBase
+import RaftoralEngineMessages
 import RaftoralTemporalMessages
 import XCTest
 
@@ -47,7 +48,19 @@ final class CacheTests: XCTestCase {
         XCTAssertGreaterThan(eventTypes.count, 30, "the streams reach most of the engine: \(eventTypes.sorted())")
     }
 
-    private func compareStream(seed: UInt64) throws {
+    func test_theyAlsoAgreeWhileNamespacesAreFrozenThawedAndGivenUp() throws {
+        for seed: UInt64 in 1...4 {
+            let moved = [NamespaceRecord(name: defaultNamespace)]
+            let splits: [Int: ExecutionCommand] = [
+                230: .split(plan: 2, namespaces: moved), 330: .endSplit(plan: 2),
+                610: .split(plan: 3, namespaces: moved), 660: .endSplit(plan: 3, isCommitted: true),
+            ]
+            do { try compareStream(seed: seed, splits: splits) } catch { XCTFail("seed \(seed): \(error)") }
+        }
+    }
+
+    /// - Parameter splits: the commands that replace the random ones of these steps.
+    private func compareStream(seed: UInt64, splits: [Int: ExecutionCommand] = [:]) throws {
         let whole = try TestGroup()
         var limits = Limits()
         limits.workflow.cachedRunCountMax = [0, 2, 16][Int(seed % 3)]
@@ -67,7 +80,7 @@ final class CacheTests: XCTestCase {
             )
             for group in [whole, small] {
                 group.clock.pass(pause)
-                switch command {
+                switch splits[step].map({ .execution($0, offers: [], namespace: "") }) ?? command {
                 case .own(let own): group.propose(own) { _ in }
                 case .execution(let inner, let offers, let namespace, _):
                     group.propose(inner, offers: offers, in: namespace) { _ in }
@@ -95,7 +108,7 @@ final class CacheTests: XCTestCase {
             small.engine.nextDeadlineMilliseconds ?? .max <= whole.nextDeadlineMilliseconds ?? .max, true,
             "no late timer")
         let present = whole.cache.runs.filter { whole.run($0.id.index) != nil }
-        for run in whole.cache.runs {
+        for run in whole.cache.runs where !whole.hasMoved(run.namespaceName) {
             let name: Runs.Name =
                 run.kind == .workflow ? .index(run.id.index) : .standalone(run.kind, id: "", runID: run.state.runID)
             let (other, expected) = (small.find(name, in: run.namespaceName), whole.run(run.id.index))

@@ -16,7 +16,7 @@ import XCTest
 /// node leads.
 final class TestGroup: Group {
     private(set) var machine: EngineMachine
-    private(set) lazy var runs = Runs(self, machine)
+    lazy var runs = Runs(self, machine)
     private(set) var store: GroupStore
     let clock = TestClock()
     let work: ShuffledWork
@@ -72,19 +72,22 @@ final class TestGroup: Group {
     var engine: ExecutionMachine { machine.engine }
 
     func close() {
+        onTurn = {}
         store.close {}
         while work.step() {}
         loop.close()
     }
 
     /// Continues with what the store has. The entries after that are applied again, and nobody waits for them.
-    func restart() throws {
+    /// - Parameter group: the new group of a split, which the store then belongs to.
+    func restart(as group: GroupID? = nil) throws {
+        id = group ?? id
         send()
         store.close {}
         while work.step() {}
         file = try Self.openStore(node, work)
         let stored = try XCTUnwrap(try file.load())
-        machine = EngineMachine(group: 1, features: [], limits: node.limits.workflow)
+        machine = EngineMachine(group: id, features: [], limits: node.limits.workflow)
         machine.take(try machine.preparation(stored))
         (appliedIndex, lookedAheadCount) = (stored.head.metadata.index, 0)
         store = GroupStore(file, writtenIndex: appliedIndex, clock: clock, fullDiskRetry: 1)
@@ -207,7 +210,7 @@ final class TestGroup: Group {
         for entry in failed { entry.completion(.failure(.outcomeUnknown("no leader"))) }
     }
 
-    let id: GroupID = 1
+    private(set) var id: GroupID = 1
     let leadingSince: Nanoseconds = 0
     let protocolLevel = Version.protocolLevel
     let takesCommands = true

@@ -1,0 +1,160 @@
+import RaftoralBase
+import RaftoralEngineMessages
+import RaftoralMessages
+import RaftoralModel
+import RaftoralRouter
+import RaftoralTemporalMessages
+import RaftoralTransport
+import XCTest
+
+@testable import RaftoralEngine
+@testable import RaftoralFeatures
+@testable import RaftoralRuntime
+@testable import RaftoralWorkflows
+
+/// Both sides of a split, each with its store and its leader's queues. `default` moves to group 2, and `shop` stays.
+final class SplitTests: XCTestCase {
+    private let split = ExecutionCommand.split(plan: 2, namespaces: [.init(name: defaultNamespace)])
+    private let commit = ExecutionCommand.endSplit(plan: 2, isCommitted: true)
+    private let abort = ExecutionCommand.endSplit(plan: 2)
+
+    private func makeGroup(cachedCount: Int = 0) throws -> TestGroup {
+        let group = try makeGroup(seed: 1) { $0.workflow.cachedRunCountMax = cachedCount }
+        group.apply(.registerNamespace(record: .init(name: "shop")))
+        return group
+    }
+
+    private func serve(_ group: TestGroup) -> Workflows {
+        let workflows = Workflows(group, group.machine, registry: WorkflowRegistry())
+        group.runs = workflows.runs
+        group.onTurn = { workflows.didApply() }
+        workflows.didApply()
+        return workflows
+    }
+
+    private func poll(_ workflows: Workflows, in namespace: Namespace.Number = 0) -> TestCall {
+        let (call, key) = (TestCall(), TaskQueueKey(namespace, name: "q", kind: .workflow))
+        workflows.dispatcher.poll(Poller(call: call, key: key, identity: "worker", workerKey: "", isSticky: false))
+        return call
+    }
+
+    private func outcomes(_ calls: TestCall...) -> [String] {
+        calls.map { call in
+            call.answers.map { answer in
+                guard case .failure(let status) = answer else { return "ok" }
+                return status.isMoved ? "moved" : "\(status.code)"
+            }.joined(separator: " ")
+        }
+    }
+
+    /// The run belongs to node 9, so only the test advances it.
+    @discardableResult
+    private func startFunction(_ id: String, _ group: TestGroup) throws -> RunID {
+        group.propose(.start(.init(workflowID: id, type: "t", version: 1, input: .null, owner: 9))) { _ in }
+        group.commit()
+        return try XCTUnwrap(group.newest(id)).id
+    }
+
+    func test_eachSideKeepsOnlyItsOwnRows() throws {
+        for (side, kept, gone): (GroupID, String, String) in [(1, "shop", "default"), (2, "default", "shop")] {
+            let group = try makeGroup()
+            for name in [kept, gone] { group.start("w", in: name) }
+            group.propose(.variablePut(.init(key: "k", value: [1], requestID: "r"))) { _ in }
+            group.apply(split)
+            try group.restart(as: side)
+            XCTAssertEqual(group.start("early"), .refused(.moved))
+            XCTAssertEqual(group.machine.ownedNamespaces.count, side == 1 ? 2 : 0)
+            XCTAssertEqual(try group.number("SELECT count(*) FROM run_states"), 2)
+            group.apply(commit)
+            let applied = group.engine
+            try group.restart()
+            XCTAssertTrue(group.engine.hasSameState(as: applied))
+            XCTAssertEqual(group.machine.ownedNamespaces.map(\.name), [kept])
+            XCTAssertEqual(group.engine.namespaces.stubs.all.map(\.name), side == 1 ? [gone] : [])
+            XCTAssertEqual(group.engine.variables.count, side == 1 ? 1 : 0)
+            XCTAssertEqual(group.start("late", in: gone), .refused(.moved))
+            XCTAssertNotNil(group.newest("w", in: kept))
+            for table in ["run_states", "run_events", "run_tasks", "run_counts", "run_waits", "wait_groups"] {
+                XCTAssertEqual(try group.number("SELECT count(*) FROM \(table)"), 1, table)
+            }
+        }
+    }
+
+    func test_aTaskThatIsHandedOutJustBeforeTheFreezeReachesItsWorkerAndItsTokenHoldsInTheNewGroup() throws {
+        let group = try makeGroup()
+        let workflows = serve(group)
+        group.commit()
+        let (first, second, other) = (poll(workflows), poll(workflows), poll(workflows, in: 1))
+        workflows.dispatcher.propose(TestGroup.start("w", runID: "r") { _ in }) { _ in }
+        group.apply(split)
+        XCTAssertEqual(outcomes(first, second, other, poll(workflows)), ["ok", "moved", "", "moved"])
+        let task = try Temporal.PollWorkflowTaskQueueResponse(decoding: XCTUnwrap(first.answers.first).get())
+        let completion = ExecutionCommand.completeWorkflowTask(
+            token: try TaskToken(decoding: task.taskToken), request: .init())
+        group.onTurn = {}
+        try group.restart(as: 2)
+        XCTAssertEqual(group.apply(completion), .refused(.moved))
+        group.apply(commit)
+        XCTAssertEqual(group.apply(completion), .completed(next: nil, activities: []))
+    }
+
+    func test_deadlinesAndTasksRestWhileFrozenAndContinueAfterAnAbort() throws {
+        for cachedCount in [0, 100] {
+            let group = try makeGroup(cachedCount: cachedCount)
+            let workflows = serve(group)
+            group.start("waiting")
+            group.start("due") { $0.workflowRunTimeout = .init(milliseconds: 1_000) }
+            group.apply(split)
+            group.save()
+            group.clock.pass(.seconds(2))
+            workflows.tick()
+            XCTAssertEqual(group.commit(), 0)
+            group.save()
+            XCTAssertNil(group.engine.nextDeadlineMilliseconds)
+            group.apply(abort)
+            let call = poll(workflows)
+            XCTAssertEqual(group.newest("due")?.state.status, .timedOut)
+            XCTAssertEqual(outcomes(call), ["ok"])
+        }
+    }
+
+    func test_callsFollowTheirNamespaceUnlessARepetitionWouldActTwice() throws {
+        let group = try makeGroup(cachedCount: 100)
+        let service = WorkflowService(workflows: serve(group))
+        try startFunction("w", group)
+        let (result, named, nameless, late) = (TestCall(), TestCall(), TestCall(), TestCall())
+        service.result(result, .init(workflowID: "w"))
+        service.update(named, .init(workflowID: "w", name: "u", requestID: "id"))
+        service.update(nameless, .init(workflowID: "w", name: "u"))
+        group.apply(split)
+        service.update(late, .init(workflowID: "w", name: "u"))
+        XCTAssertEqual(outcomes(result, named, nameless, late), ["moved", "moved", "aborted", "moved"])
+    }
+
+    func test_aSwiftRunKeepsItsIDThroughTwoMovesAndGetsAnOwnerAtOnce() throws {
+        let group = try makeGroup()
+        var ids: [RunID] = []
+        for plan: GroupID in [2, 3] {
+            ids.append(try startFunction("w\(ids.count)", group))
+            group.apply(.split(plan: plan, namespaces: [.init(name: defaultNamespace)]))
+            try group.restart(as: plan)
+            group.apply(.endSplit(plan: plan, isCommitted: true))
+        }
+        XCTAssertEqual(ids.map(\.group), [1, 2])
+        XCTAssertEqual(["w0", "w1"].compactMap { group.newest($0)?.id }, ids)
+        serve(group).ownership.reconcile(now: group.leadingSince)
+        group.commit()
+        XCTAssertEqual(group.engine.functions(ownedBy: 1), ids)
+    }
+
+    func test_aFrozenSwiftRunWhoseOwnerIsLostGetsAnotherAfterAnAbort() throws {
+        let group = try makeGroup()
+        let (workflows, id) = (serve(group), try startFunction("w", group))
+        for (entry, owned) in [(split, []), (abort, [id])] {
+            group.apply(entry)
+            workflows.ownership.reconcile(now: .seconds(60))
+            group.commit()
+            XCTAssertEqual(group.engine.functions(ownedBy: 1), owned)
+        }
+    }
+}

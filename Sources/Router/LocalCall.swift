@@ -10,6 +10,8 @@ final class LocalCall<Response: WireMessage>: ServiceCall {
     private(set) var isCancelled = false
     let trace: TraceContext?
     var timer: (any ScheduledTimer)?
+    /// Takes the call over when its namespace has moved.
+    var onMoved: ((any ServiceCall) -> Void)?
     private let completion: (Answer) -> Void
 
     init(trace: TraceContext?, completion: @escaping (Answer) -> Void) {
@@ -25,7 +27,11 @@ final class LocalCall<Response: WireMessage>: ServiceCall {
         }
     }
 
-    func fail(_ status: GRPCStatus) { give(.failure(status)) }
+    func fail(_ status: GRPCStatus) {
+        guard status.isMoved, let onMoved = onMoved.take() else { return give(.failure(status)) }
+        onCancel = nil
+        onMoved(self)
+    }
 
     func giveUp(_ status: GRPCStatus) {
         guard !isCancelled else { return }
@@ -36,7 +42,7 @@ final class LocalCall<Response: WireMessage>: ServiceCall {
     private func give(_ answer: Answer) {
         guard !isCancelled else { return }
         isCancelled = true
-        onCancel = nil
+        (onCancel, onMoved) = (nil, nil)
         timer.take()?.cancel()
         completion(answer)
     }

@@ -16,61 +16,21 @@ package protocol RoutedGroup: AnyObject {
     func makeRequestID() -> String
 }
 
-/// Why a request is refused before a handler sees it.
-package struct RequestRefusal {
-    package let reason: String
-    /// The names of the fields that lead to the fault, outermost first.
-    package let path: [String]
-    package let isForMissingFeature: Bool
-
-    package init(reason: String, path: [String] = [], isForMissingFeature: Bool = false) {
-        self.reason = reason
-        self.path = path
-        self.isForMissingFeature = isForMissingFeature
-    }
-
-    /// Also for a missing feature: Go workers repeat a poll that fails with `UNIMPLEMENTED` without end.
-    package var status: GRPCStatus { GRPCStatus(.invalidArgument, reason) }
-}
-
-/// The handler of one method, and its optional hooks.
-package final class Route<Request: MethodRequest> {
-    fileprivate let method: Method
-    fileprivate let needsLease: Bool
-    fileprivate let kind: LoadKind?
-    fileprivate let countsForQuota: Bool
-    fileprivate let handler: (any ServiceCall, Request) -> Void
-    /// Runs on each node that the call passes, before it is forwarded or handled. False: the call has its answer.
-    package var screen: ((any ServiceCall, Request) -> Bool)?
-    /// Answers an encoded request that is refused, instead of the plain refusal.
-    package var refuse: ((any ServiceCall, RequestRefusal, [UInt8]) -> Void)?
-    /// Gets the leader's encoded answer when the caller has gone meanwhile.
-    package var abandon: (([UInt8]) -> Void)?
-    /// Completes a request that names no namespace, before the caller's role is checked.
-    package var addNamespace: ((any ServiceCall, Request, _ then: @escaping (Request) -> Void) -> Void)?
-    /// For a call over the wire that has no deadline. Nil: the handler ends its waits itself, or is meant to keep waiting.
-    package var timeoutMilliseconds: UInt64?
-
-    fileprivate init(_ method: Method, _ handler: @escaping (any ServiceCall, Request) -> Void) {
-        self.method = method
-        self.handler = handler
-        needsLease = method.needsLease
-        (kind, countsForQuota) = (method.loadKind, method.countsForQuota)
-        if method.node == .leader, method.path.hasPrefix("/temporal.") {
-            timeoutMilliseconds = TimedCall.timeoutMillisecondsDefault
-        }
-    }
-}
-
 /// The one way into a node, for calls over gRPC and HTTP, calls that another node has forwarded, and calls within the process.
 ///
 /// A call passes these steps, as its row in proto/methods.toml says: role, request check and quota (only over the wire), lease, protocol
-/// level, namespace, forwarding to the leader, admission (only over the wire), handler. Confined to the loop.
+/// level, namespace, forwarding to the leader, admission (only over the wire), handler. Among several groups, a
+/// `RoutedCall` takes it to its group after the request check, and the other steps happen there. Confined to the loop.
 package final class Router {
     package typealias RequestCheck = (UnsafeRawBufferPointer) -> RequestRefusal?
 
-    /// Whether this node knows the namespace.
+    /// Whether this node's group owns the namespace.
     package var hasNamespace: (String) -> Bool = { $0 == defaultNamespace }
+    package var standingOfName: (String) -> NamespaceStanding = { _ in .unknown }
+    package var standingOfNumber: (UInt32) -> NamespaceStanding = { _ in .unknown }
+    /// The cluster has, or had, a node outside group 1. So all nodes understand `CallRouting`. Set it after `serveGroups`.
+    package var isAmongGroups = false
+    package var bugs = RoutingBugs()
     /// Runs the body once this node has everything that was acknowledged before, or fails the call.
     package var catchUp: (any ServiceCall, @escaping () -> Void) -> Void = { $1() }
     /// The check of a path's requests. Set it before the methods are served.
@@ -92,17 +52,19 @@ package final class Router {
     package let answers: AnswerGate
     package let admission: Admission
     private var access: AccessControl?
-    private let group: any RoutedGroup
-    private let environment: Environment
-    private let limits: Limits
-    private let leaderChannels: LeaderChannels
+    let group: any RoutedGroup
+    let environment: Environment
+    let limits: Limits
+    var groups: GroupRouter?
+    private var leader = NodeID.none
+    private let leaderChannels: ChannelPool
     private var methods = Dictionary(uniqueKeysWithValues: Method.all.map { ($0.path, $0) })
     /// `Route<Request>` by the type of the request.
     private var routes: [ObjectIdentifier: AnyObject] = [:]
     /// Of the unary methods, by path.
     private var encodedRoutes: [String: (Router, any ServiceCall, UnsafeRawBufferPointer) -> Void] = [:]
-    /// Of the methods that the leader answers, by path.
-    private var forwardedRoutes: [String: (Router, any ServiceCall, [UInt8]) -> Void] = [:]
+    /// By path.
+    private(set) var forwardedRoutes: [String: any ForwardedRoute] = [:]
     /// The paths of the table that have no handler yet.
     package private(set) var unservedPaths = Set(Method.all.map(\.path))
 
@@ -113,14 +75,8 @@ package final class Router {
         self.limits = limits
         answers = AnswerGate(clock: environment.clock, patience: .milliseconds(limits.node.proposalTimeoutMilliseconds))
         admission = Admission(clock: environment.clock, limits: limits)
-        leaderChannels = LeaderChannels(environment: environment, limits: limits.peerWire)
-        serve { [unowned self] (call, forwarded: ForwardedCall) in
-            let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
-            guard let route = forwardedRoutes[forwarded.method] else {
-                return call.fail(.unimplemented, "\(forwarded.method.prefix(256)) is answered by every node")
-            }
-            route(self, call, forwarded.request)
-        }
+        leaderChannels = ChannelPool(environment: environment, limits: limits.peerWire)
+        serve { [unowned self] (call, forwarded: ForwardedCall) in receive(call, forwarded: forwarded) }
     }
 
     // MARK: - Registering
@@ -142,15 +98,7 @@ package final class Router {
             receive(call, bytes, route, check)
         }
         encodedRoutes[route.method.path] = { $0.receive($1, $2, route, check) }
-        guard route.method.node == .leader else { return route }
-        forwardedRoutes[route.method.path] = { router, call, bytes in
-            do {
-                router.dispatch(
-                    router.guarded(call, route), try Request(decoding: bytes), route, byteCount: bytes.count)
-            } catch {
-                call.fail(.invalidArgument, "\(error)")
-            }
-        }
+        if route.method.path != ForwardedCall.methodPath { forwardedRoutes[route.method.path] = route }
         return route
     }
 
@@ -174,10 +122,16 @@ package final class Router {
             guard let addNamespace = route.addNamespace, request.requestedNamespace.isEmpty else {
                 return admit(call, request, route, byteCount: bytes.count)
             }
-            addNamespace(call, request) { [self, byteCount = bytes.count] named in
+            let proceed = { [self, byteCount = bytes.count] (named: Request) in
                 // A refusal must not tell the name of another tenant's namespace.
                 let isOwn = caller(of: call, has: route.method.role, in: named.namespaceName)
                 admit(call, isOwn ? named : request, route, byteCount: byteCount)
+            }
+            guard isAmongGroups else { return addNamespace(call, request, proceed) }
+            findNamespace(of: request, for: call) { name in
+                var named = request
+                route.setNamespace?(&named, name)
+                proceed(named)
             }
         } catch {
             if case .invalidText = error.reason, let request = rewriteTexts(route.method.path, Array(bytes)),
@@ -195,12 +149,17 @@ package final class Router {
         if access != nil, let refusal = refusal(of: call, route.method, in: request.requestedNamespace) {
             return call.fail(refusal)
         }
-        if route.countsForQuota, !call.isRepeated, !admission.tenants.charge(call, to: request.namespaceName) { return }
-        let call = guarded(call, route)
-        guard let timeout = route.timeoutMilliseconds, call.deadline == nil else {
-            return dispatch(call, request, route, byteCount: byteCount)
+        if isAmongGroups, route.method.group != .own {
+            return routeToGroup(timed(call, route), request, route, byteCount: byteCount)
         }
-        dispatch(TimedCall(call, timeoutMilliseconds: timeout, environment.clock), request, route, byteCount: byteCount)
+        if route.countsForQuota, !call.isRepeated, !admission.tenants.charge(call, to: request.namespaceName) { return }
+        dispatch(timed(guarded(call, route), route), request, route, byteCount: byteCount)
+    }
+
+    @inline(__always)
+    private func timed<Request>(_ call: any ServiceCall, _ route: Route<Request>) -> any ServiceCall {
+        guard let timeout = route.timeoutMilliseconds, call.deadline == nil else { return call }
+        return TimedCall(call, timeoutMilliseconds: timeout, environment.clock)
     }
 
     package func serve(stream path: String, _ handler: @escaping (ServerStream) -> Void) {
@@ -279,7 +238,7 @@ package final class Router {
 
     /// Whether the caller has the role in the namespace; for the whole cluster, if that is nil.
     package func caller(of call: any ServiceCall, has role: Method.Role, in namespace: String?) -> Bool {
-        guard let access, let caller = call.origin else { return true }
+        guard let access, let caller = call.origin else { return namespace != nil || !call.lacksClusterRole }
         return access.refusal(of: caller, needing: role, in: namespace.map { .namespace($0) } ?? .cluster) == nil
     }
 
@@ -313,6 +272,14 @@ package final class Router {
         _ request: Request, trace: TraceContext? = nil, timeout: Nanoseconds?,
         completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
     ) -> () -> Void {
+        call(request, by: nil, trace: trace, timeout: timeout, completion: completion)
+    }
+
+    /// - Parameter routing: nil to follow the method's row.
+    func call<Request: MethodRequest>(
+        _ request: Request, by routing: CallRouting?, trace: TraceContext?, timeout: Nanoseconds?,
+        completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
+    ) -> () -> Void {
         guard let route = routes[ObjectIdentifier(Request.self)] else {
             completion(.failure(GRPCStatus(.unimplemented, "this node does not serve \(Request.methodPath)")))
             return {}
@@ -324,17 +291,27 @@ package final class Router {
             }
         }
         let typed = unsafeDowncast(route, to: Route<Request>.self)
-        dispatch(guarded(call, typed), request, typed)
+        if isAmongGroups, routing != nil || typed.method.group != .own {
+            routeToGroup(call, request, typed, by: routing)
+        } else if let other = routing?.groupID, other > .firstWorkflows {
+            call.fail(.unavailable, "this node has not heard of group \(other) yet: try again")
+        } else {
+            // A wait for a result may last until the cluster has grown.
+            if typed.method.group == .namespace, groups != nil {
+                call.onMoved = { [weak self] in self?.routeToGroup($0, request, typed, by: routing) }
+            }
+            dispatch(guarded(call, typed), request, typed)
+        }
         return { call.giveUp(GRPCStatus(.cancelled, "the caller was cancelled")) }
     }
 
-    private func guarded<Request>(_ call: any ServiceCall, _ route: Route<Request>) -> any ServiceCall {
+    func guarded<Request>(_ call: any ServiceCall, _ route: Route<Request>) -> any ServiceCall {
         route.needsLease
             ? answers.guarding(call, acknowledges: route.method.acknowledges, abandon: route.abandon) : call
     }
 
     /// - Parameter byteCount: of the request; nil for a call that does not wait for admission.
-    private func dispatch<Request>(
+    func dispatch<Request>(
         _ call: any ServiceCall, _ request: Request, _ route: Route<Request>, byteCount: Int? = nil
     ) {
         if route.needsLease, let lease = answers.lease, lease.problem != nil {
@@ -349,7 +326,10 @@ package final class Router {
         if route.method.namespace == .existing, !namespace.isEmpty, !hasNamespace(namespace) {
             // It may have been registered at another node a moment ago.
             return catchUp(call) { [self] in
-                guard hasNamespace(namespace) else { return call.failForUnknownNamespace(namespace) }
+                guard hasNamespace(namespace) else {
+                    return standingOfName(namespace) == .unknown
+                        ? call.failForUnknownNamespace(namespace) : call.failAsMoved()
+                }
                 dispatch(call, request, route, byteCount: byteCount)
             }
         }
@@ -370,6 +350,22 @@ package final class Router {
 
     // MARK: - Forwarding
 
+    private func receive(_ call: any ServiceCall, forwarded: ForwardedCall) {
+        let route = forwardedRoutes[forwarded.method]
+        if let route, let routing = forwarded.routing, let groups {
+            return groups.server.receive(call, forwarded, routing, route, self)
+        }
+        let call = RelayedCall(call, id: forwarded.callID, copy: forwarded.copy, isForwarded: true)
+        guard let route, route.method.node == .leader else {
+            return call.fail(.unimplemented, "\(forwarded.method.prefix(256)) is answered by every node")
+        }
+        do {
+            try route.decode(forwarded.request).dispatch(call, by: self, byteCount: forwarded.request.count)
+        } catch {
+            call.fail(.invalidArgument, "\(error)")
+        }
+    }
+
     /// Has the leader answer the call. Tries again with the next leader, as long as the caller waits.
     private func forward<Request>(_ call: any ServiceCall, _ request: Request, _ route: Route<Request>) {
         // The node that was asked looks for the new leader.
@@ -379,6 +375,7 @@ package final class Router {
         let call = call as? RelayedCall ?? RelayedCall(call, id: group.makeRequestID(), isForwarded: false)
         let retry = { [self] in
             _ = environment.clock.schedule(after: .milliseconds(20)) { [self] in
+                if isAmongGroups, route.method.group != .own { return routeToGroup(call, request, route) }
                 if !call.isCancelled { dispatch(call, request, route) }
             }
         }
@@ -386,7 +383,9 @@ package final class Router {
         let now = environment.clock.now
         let timeout = call.deadline.map { $0 - min($0, now) } ?? .milliseconds(2 * limits.node.pollMilliseconds)
         let message = call.passOn(route.method.path, request.encoded())
-        let forwarded = leaderChannels.call(message, at: address, timeout: max(1, timeout)) { result in
+        let forwarded = leaderChannels.call(
+            RaftServicePath.forward, message.encoded(), at: address, timeout: max(1, timeout)
+        ) { result in
             switch result {
             case .success(let bytes):
                 guard let answer = try? ForwardedAnswer(decoding: bytes) else {
@@ -401,21 +400,19 @@ package final class Router {
         call.onCancel = { [weak forwarded] in forwarded?.cancel() }
     }
 
-    /// Takes forwarded calls away from a former leader.
-    package func follow(leader: NodeID) { leaderChannels.follow(leader) }
+    /// Takes forwarded calls away from a former leader. One that has died says nothing, and a poll would wait there until its
+    /// connection is found to be dead.
+    package func follow(leader newLeader: NodeID) {
+        guard newLeader != .none, newLeader != leader else { return }
+        leader = newLeader
+        leaderChannels.close()
+    }
 
     package func close() {
         admission.close()
         answers.close()
+        groups?.close()
         leaderChannels.close()
-    }
-}
-
-extension Route {
-    fileprivate func refuse(_ call: any ServiceCall, _ refusal: RequestRefusal, _ bytes: UnsafeRawBufferPointer) {
-        call.audited?.request = .refused(Array(bytes))
-        guard let refuse else { return call.fail(refusal.status) }
-        refuse(call, refusal, Array(bytes))
     }
 }
 

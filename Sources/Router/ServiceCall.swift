@@ -24,6 +24,8 @@ package protocol ServiceCall: AnyObject {
     var clientName: String { get }
     /// Who has made it, over gRPC or HTTP. Nil for a call within the process, and for one that another node has passed on.
     var origin: Caller? { get }
+    /// The node that has passed it on has found that its caller is an admin only of the namespace.
+    var lacksClusterRole: Bool { get }
     /// The caller that this node has authenticated, as history events have it. Empty if there is none, or the call causes no event.
     var principal: [UInt8] { get }
     /// Only the call that the transport has made has one, and only if it may leave a line.
@@ -53,6 +55,7 @@ extension ServiceCall {
     package var callID: String { "" }
     package var copy: UInt32 { 0 }
     package var origin: Caller? { nil }
+    package var lacksClusterRole: Bool { false }
     package var principal: [UInt8] { [] }
     package var audited: AuditedCall? { nil }
     package var obstacleToWaiting: GRPCStatus? { nil }

@@ -20,6 +20,7 @@ extension WrappingCall {
     package var supportedFeatures: String { wrapped.supportedFeatures }
     package var clientName: String { wrapped.clientName }
     package var origin: Caller? { wrapped.origin }
+    package var lacksClusterRole: Bool { wrapped.lacksClusterRole }
     package var principal: [UInt8] { wrapped.principal }
     package var obstacleToWaiting: GRPCStatus? { wrapped.obstacleToWaiting }
     package var isCongested: Bool { wrapped.isCongested }

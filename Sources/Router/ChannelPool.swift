@@ -1,10 +1,9 @@
 import RaftoralBase
-import RaftoralMessages
 import RaftoralTransport
 
-/// Connections to the leader for calls of clients that are passed on to it. They are others than that of Raft's messages: a server
+/// Connections to one node for calls of clients that are passed on to it. They are others than that of Raft's messages: a server
 /// lets a client have so many calls at a time, and polls wait long.
-final class LeaderChannels {
+final class ChannelPool {
     private final class Channel {
         let channel: GRPCChannel
         var callCount = 0
@@ -17,7 +16,6 @@ final class LeaderChannels {
     private var random: SeededRandom
     private var target: HostPort?
     private var channels: [Channel] = []
-    private var leader = NodeID.none
 
     init(environment: Environment, limits: WireLimits) {
         self.environment = environment
@@ -25,19 +23,21 @@ final class LeaderChannels {
         random = SeededRandom(seed: environment.randomSeed ^ 0x1EAD_E125)
     }
 
-    /// Forwarded calls on one connection to the leader. Every server accepts so many.
+    /// Forwarded calls on one connection to another node. Every server accepts so many.
     private static let callCountMax = 100
 
+    var callCount: Int { channels.reduce(0) { $0 + $1.callCount } }
+
+    @discardableResult
     func call(
-        _ request: ForwardedCall, at address: HostPort, timeout: Nanoseconds,
+        _ path: String, _ request: [UInt8], at address: HostPort, timeout: Nanoseconds?,
         completion: @escaping (Result<[UInt8], GRPCStatus>) -> Void
     ) -> ClientCall {
         if target != address { close() }
         target = address
         let channel = freeChannel(to: address)
         channel.callCount += 1
-        return channel.channel.unary(RaftServicePath.forward, request.encoded(), timeout: timeout, waitForReady: false)
-        {
+        return channel.channel.unary(path, request, timeout: timeout, waitForReady: false) {
             channel.callCount -= 1
             completion($0)
         }
@@ -54,15 +54,10 @@ final class LeaderChannels {
         return new
     }
 
-    /// Takes calls away from a node that leads no more. One that has died says nothing, and a poll would wait there until its
-    /// connection is found to be dead.
-    func follow(_ newLeader: NodeID) {
-        guard newLeader != .none, newLeader != leader else { return }
-        leader = newLeader
-        close()
-    }
+    /// Lets the next call connect at once, although the last attempts have failed.
+    func forgetFailures() { channels.removeAll { $0.callCount == 0 && $0.channel.state == .backoff } }
 
-    /// Calls under way fail, and are passed on to the next leader.
+    /// Calls under way fail with `UNAVAILABLE`.
     func close() {
         let all = channels
         channels = []

@@ -1,0 +1,71 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralRouter
+
+/// Tells the router what the membership and this node's own replica know about the workflow groups.
+final class KnownGroups: GroupDirectory {
+    private let local: LocalGroup
+    private let membershipGroup: RaftGroup
+    private let peers: PeerTable
+    weak var readiness: Readiness?
+    private var cachedIndex: LogIndex?
+    private var cachedReplicas = FlatMap<GroupID, [Replica]>()
+    private var hasOtherNodes = false
+    private(set) var groups: [GroupID] = []
+
+    init(_ local: LocalGroup, membershipGroup: RaftGroup, peers: PeerTable) {
+        (self.local, self.membershipGroup, self.peers) = (local, membershipGroup, peers)
+    }
+
+    /// Call it when the membership may have changed.
+    func update(_ router: Router) {
+        if cachedIndex != membershipGroup.appliedIndex {
+            let state = peers.membership.state
+            (cachedIndex, cachedReplicas, groups) = (membershipGroup.appliedIndex, FlatMap(), state.workflowGroups)
+            hasOtherNodes =
+                state.hasSeveralGroups || state.members.contains { state.group(ofNode: $0.nodeID) != .firstWorkflows }
+        }
+        // This node's group may be ahead of its membership.
+        if !router.isAmongGroups, hasOtherNodes || ownGroup != .firstWorkflows || local.raft.machine.split != nil {
+            router.isAmongGroups = true
+        }
+    }
+
+    /// Each node prefers its own zone, and begins at another place in the list, so that the replicas share the calls.
+    func replicas(of group: GroupID) -> [Replica] {
+        if let known = cachedReplicas[group] { return known }
+        let (state, own) = (peers.membership.state, local.node.id)
+        let others = state.members(of: group).filter { $0.nodeID != own }
+        guard !others.isEmpty else { return [] }
+        let (start, zone) = (Int(own.rawValue % UInt64(others.count)), state.members.first { $0.nodeID == own }?.zone)
+        let rotated = Array(others[start...] + others[..<start])
+        let preferred = rotated.filter { $0.zone == zone } + rotated.filter { $0.zone != zone }
+        let replicas = preferred.compactMap { member -> Replica? in
+            peers.membership.address(of: member.nodeID).map { (member.nodeID, $0) }
+        }
+        cachedReplicas[group] = replicas
+        return replicas
+    }
+
+    func group(ofNamespace name: String) -> GroupID { peers.membership.group(ofNamespace: name) }
+    func group(ofNamespaceNumber number: UInt32) -> GroupID { peers.membership.group(ofNamespace: number) }
+
+    var clusterID: String { local.node.clusterID }
+    var ownGroup: GroupID? { local.servesOwnGroup ? local.id : nil }
+    var leader: NodeID { local.leader }
+    var newestMilliseconds: Int64 { local.newestMilliseconds }
+
+    var obstacle: String? {
+        guard let readiness, local.isRunning else { return "node \(local.node.id) is shutting down" }
+        return readiness.obstacleToOwnGroup
+    }
+
+    var lastSplit: (group: GroupID, isFrozen: Bool)? {
+        guard let split = local.raft.machine.split, split.phase != .aborted else { return nil }
+        return (split.plan, split.phase == .frozen)
+    }
+
+    func reach(_ milliseconds: Int64, completion: @escaping (Result<Void, CommandError>) -> Void) {
+        local.reach(milliseconds, completion: completion)
+    }
+}

@@ -1,0 +1,81 @@
+import RaftoralBase
+
+/// Lets work wait until its group has applied an entry that is as late as an entry of another group. Confined to the loop.
+final class TimeWaits {
+    /// A leader advances its clock by at most this much for another group, because one wrong clock must not fire the timers of all.
+    static let raiseMillisecondsMax: Int64 = 1_000
+    /// The status reports a skew between the clocks of groups for this long after a call has met it.
+    static let skewMemoryMilliseconds: UInt64 = 60_000
+
+    private struct Wait {
+        let milliseconds: Int64
+        let deadline: Nanoseconds
+        let completion: CallerAnswer.Completion
+    }
+
+    private let node: NodeContext
+    private let time: ClusterTime
+    private var waits: [Wait] = []
+    private var isProposing = false
+
+    init(node: NodeContext, time: ClusterTime) { (self.node, self.time) = (node, time) }
+
+    func add(_ milliseconds: Int64, in group: LocalGroup, completion: @escaping CallerAnswer.Completion) {
+        guard node.phase != .stopped else { return completion(.failure(.shuttingDown)) }
+        guard group.raft.machine.newestMilliseconds < milliseconds else { return completion(.success(())) }
+        guard waits.count < node.limits.node.pendingReadCountMax else {
+            let reason = "node \(node.id) has \(waits.count) calls of other groups waiting: try again later"
+            return completion(.failure(.overloaded(reason)))
+        }
+        let (now, present) = (node.clock.now, time.estimatedMilliseconds(for: group.raft))
+        if milliseconds > present + Self.raiseMillisecondsMax {
+            node.clockSkew = (milliseconds &- present, now + .milliseconds(Self.skewMemoryMilliseconds))
+        }
+        let deadline = now + .milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+        waits.append(Wait(milliseconds: milliseconds, deadline: deadline, completion: completion))
+        if milliseconds <= present + reach(of: group) { propose(in: group) }
+    }
+
+    /// Call it with each tick.
+    func advance(in group: LocalGroup) {
+        guard !waits.isEmpty else { return }
+        let (applied, now) = (group.raft.machine.newestMilliseconds, node.clock.now)
+        let isOver = { (wait: Wait) in wait.milliseconds <= applied || now >= wait.deadline }
+        let over = waits.filter(isOver)
+        waits.removeAll(where: isOver)
+        for wait in over { wait.completion(wait.milliseconds <= applied ? .success(()) : .failure(delay(of: group))) }
+        propose(in: group)
+    }
+
+    func close() {
+        let all = waits
+        waits = []
+        for wait in all { wait.completion(.failure(.shuttingDown)) }
+    }
+
+    /// Only the leader's clock stamps entries, so a follower waits until the time has come.
+    private func reach(of group: LocalGroup) -> Int64 { group.isLeader ? Self.raiseMillisecondsMax : 0 }
+
+    /// One entry serves all waits that are within reach.
+    private func propose(in group: LocalGroup) {
+        guard !isProposing else { return }
+        let end = time.estimatedMilliseconds(for: group.raft) + reach(of: group)
+        guard let latest = waits.lazy.map(\.milliseconds).filter({ $0 <= end }).max() else { return }
+        time.raise(to: latest, for: group.raft)
+        isProposing = true
+        group.propose(group.raft.machine.payload(for: .time), nil, byteCountMax: node.limits.node.commandByteCountMax) {
+            [self] result in
+            isProposing = false
+            // Otherwise the next tick tries again.
+            if case .success = result, group.raft.machine.newestMilliseconds >= latest { advance(in: group) }
+        }
+    }
+
+    private func delay(of group: LocalGroup) -> CommandError {
+        let skew = node.clockSkewMilliseconds
+        return .notConfirmed(
+            skew > 0
+                ? "the clock of group \(group.id) is \(skew) ms behind that of another group"
+                : "group \(group.id) commits no entries")
+    }
+}

@@ -1,0 +1,42 @@
+import RaftoralBase
+
+/// What the router knows about the workflow groups without asking another node.
+package protocol GroupDirectory: AnyObject {
+    typealias Replica = (id: NodeID, address: HostPort)
+
+    var clusterID: String { get }
+    /// The groups that serve, in ascending order.
+    var groups: [GroupID] { get }
+    /// The group's nodes other than this one, the preferred one first.
+    func replicas(of group: GroupID) -> [Replica]
+    /// A hint, which may be old.
+    func group(ofNamespace name: String) -> GroupID
+    func group(ofNamespaceNumber number: UInt32) -> GroupID
+
+    /// Nil: this node only forwards. The members below are about this group.
+    var ownGroup: GroupID? { get }
+    var leader: NodeID { get }
+    /// Why another replica should serve the group's calls; nil when this one is fit.
+    var obstacle: String? { get }
+    /// The new group of the last split, unless that was aborted.
+    var lastSplit: (group: GroupID, isFrozen: Bool)? { get }
+    /// The newest time in the log.
+    var newestMilliseconds: Int64 { get }
+    /// Calls back once this node has applied an entry that is at least so late.
+    func reach(_ milliseconds: Int64, completion: @escaping (Result<Void, CommandError>) -> Void)
+}
+
+/// The group that a call is for.
+package enum GroupTarget {
+    case group(GroupID)
+    /// The owner of the namespace.
+    case namespace(String)
+    case namespaceNumber(UInt32)
+}
+
+/// Mistakes that the simulator must catch. `NodeInjectedBugs` describes them.
+package struct RoutingBugs {
+    package var readsMovedRuns = false
+    package var skipsTimeOfRequests = false
+    package var skipsTimeOfAnswers = false
+}

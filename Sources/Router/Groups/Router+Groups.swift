@@ -1,0 +1,105 @@
+import RaftoralBase
+import RaftoralMessages
+import RaftoralProtobuf
+import RaftoralTelemetry
+import RaftoralTransport
+
+// Calls in a cluster with several workflow groups, or with nodes that have none.
+extension Router {
+    /// Call it once, before `open`.
+    package func serveGroups(by directory: any GroupDirectory) {
+        groups = GroupRouter(directory, environment: environment, limits: limits)
+        serve { (call, _: ProbeGroupRequest) in
+            call.respond(
+                ProbeGroupResponse(
+                    clusterID: directory.clusterID, groupID: directory.ownGroup ?? .membership,
+                    leaderNodeID: directory.leader, isFit: directory.obstacle == nil))
+        }
+        serve { [unowned self] (call, request: FindTaskRequest) in
+            guard let report = try? forwardedRoutes[request.method]?.decode(request.request) else {
+                return call.fail(.invalidArgument, "the request has no report about a task")
+            }
+            TaskSearch.answer(call, about: report, directory)
+        }
+    }
+
+    /// Has a node of the group answer, whichever group the method's row names. Returns what cancels the call.
+    @discardableResult
+    package func call<Request: MethodRequest>(
+        _ request: Request, in group: GroupID, timeout: Nanoseconds?,
+        completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
+    ) -> () -> Void {
+        call(request, by: CallRouting(.group(group)), trace: nil, timeout: timeout, completion: completion)
+    }
+
+    /// Tells the leader of another workflow group something that this node's group has applied. Each side first applies an entry that
+    /// is as late as the newest one of the other side, so all entries up to any time are a consistent cut.
+    ///
+    /// After `UNAVAILABLE` or `DEADLINE_EXCEEDED` the call may have acted. Returns what cancels it.
+    @discardableResult
+    package func callGroup<Request: MethodRequest>(
+        _ target: GroupTarget, _ request: Request, timeout: Nanoseconds?,
+        completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
+    ) -> () -> Void {
+        var routing = CallRouting(target)
+        routing.isForLeader = true
+        if let directory = groups?.directory, directory.ownGroup != nil {
+            routing.logMilliseconds = max(1, directory.newestMilliseconds)
+        }
+        return call(request, by: routing, trace: nil, timeout: timeout, completion: completion)
+    }
+
+    /// As far as this node has heard; `.none` if it has not.
+    package func knownLeader(of group: GroupID) -> NodeID { groups?.replicas.leader(of: group) ?? .none }
+
+    /// A node of another workflow group was fit to serve a moment ago.
+    package var reachesOtherGroup: Bool { groups?.replicas.reachesOtherGroup ?? false }
+
+    /// Gives `body` the namespace of a worker's report, from whichever group has the task; an empty name if none has.
+    package func findNamespace<Request: MethodRequest>(
+        of report: Request, for call: any ServiceCall, _ body: @escaping (String) -> Void
+    ) {
+        guard let groups else { return body("") }
+        let request = FindTaskRequest(method: Request.methodPath, request: report.encoded())
+        TaskSearch(request, for: call, self, patience: groups.patience, completion: body)
+            .begin(in: [.firstWorkflows] + groups.directory.groups)
+    }
+
+    package func tick() {
+        answers.tick()
+        if isAmongGroups { groups?.tick(isRunning: group.isRunning) }
+    }
+
+    package func collect(into exposition: inout Exposition) {
+        admission.collect(into: &exposition)
+        guard isAmongGroups, let groups else { return }
+        exposition.counter(
+            "raftoral_forwarded_calls_total", "Attempts to have another node answer a call.", groups.forwardedCount)
+        exposition.gauge(
+            "raftoral_unrouted_calls", "Calls that wait for a group that serves them.", groups.waitingCount)
+    }
+
+    /// - Parameter routing: nil to follow the method's row.
+    /// - Parameter byteCount: nil for a call that needs neither quota nor admission.
+    @inline(never) @_semantics("optimize.sil.specialize.generic.never")
+    func routeToGroup<Request>(
+        _ call: any ServiceCall, _ request: Request, _ route: Route<Request>, by routing: CallRouting? = nil,
+        byteCount: Int? = nil
+    ) {
+        guard let groups else { invariantBroken("a node among groups has their directory") }
+        let typed = TypedRequest(request, route)
+        var routing = routing ?? CallRouting(typed.target)
+        if route.method.node == .leader { routing.isForLeader = true }
+        routing.needsAdmission = byteCount != nil
+        routing.needsQuota = byteCount != nil && route.countsForQuota && !call.isRepeated
+        RoutedCall(call, typed, routing, byteCount: byteCount ?? 0, self, groups).attempt()
+    }
+
+    func standing(of target: GroupTarget) -> NamespaceStanding {
+        switch target {
+        case .group: .owned
+        case .namespace(let name): standingOfName(name)
+        case .namespaceNumber(let number): standingOfNumber(number)
+        }
+    }
+}

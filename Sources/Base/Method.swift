@@ -35,7 +35,7 @@ package struct Method: Sendable {
 
     /// Which workflow group answers.
     package enum Group: Sendable {
-        /// The one that owns the namespace of the request; group 1 for a request that may name one and does not.
+        /// The one that owns the namespace of the request, or `default`; group 1 for a request that has only its id.
         case namespace
         /// Group 1, which has the names of the namespaces, the variables and the Nexus endpoints.
         case first

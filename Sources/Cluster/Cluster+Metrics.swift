@@ -31,7 +31,7 @@ extension Cluster {
         }
         for group in groups where group.id != .spare { collect(group, into: &exposition) }
         for service in services where group.id != .spare { service.collect(into: &exposition) }
-        router.admission.collect(into: &exposition)
+        router.collect(into: &exposition)
         server.collect(into: &exposition)
         node.configuration.metrics.collect(into: &exposition)
     }

@@ -131,6 +131,7 @@ extension Cluster {
         backups.close()
         snapshotSender.close()
         peers.links.close()
+        localGroup.timeWaits.close()
         router.close()
         server.drain(grace: 0) {}
         durableLog.close {

@@ -33,7 +33,8 @@ public final class Cluster {
     let readiness: Readiness
     let health: HealthService
     let conditions = ConditionWaiters()
-    private let localGroup: LocalGroup
+    let localGroup: LocalGroup
+    private let knownGroups: KnownGroups
     let ports: NodePorts
     let turns: NodeTurns
     let writes: WriteQueue
@@ -116,10 +117,12 @@ public final class Cluster {
         operators = ClusterService(
             node: node, groups: groups, membershipGroup: membershipGroup, peers: peers, disk: disk,
             reconciler: reconciler)
-        readiness = Readiness(
-            node: node, groups: groups, disk: disk, reconciler: reconciler, server: server, fence: fence)
-        health = HealthService(node: node, readiness: readiness, server: server)
         router = Router(server: server, group: localGroup, environment: node.environment, limits: node.limits)
+        readiness = Readiness(
+            localGroup, groups: groups, disk: disk, reconciler: reconciler, router: router, fence: fence)
+        health = HealthService(node: node, readiness: readiness, server: server)
+        knownGroups = KnownGroups(localGroup, membershipGroup: groups[0], peers: peers)
+        knownGroups.serve(router, readiness)
         (localGroup.fence, localGroup.admission) = (fence, router.admission)
         router.answers.lease = fence
         fence.reportProblems()
@@ -136,6 +139,7 @@ public final class Cluster {
     package var status: ClusterStatusResponse { operators.status }
     package var role: NodeRole { groups[0].role }
     package var unreadyReasons: [String] { readiness.reasons }
+    package var clockSkewMilliseconds: Int64 { node.clockSkewMilliseconds }
     package var isCatchingUp: Bool { readiness.isCatchingUp }
     package var diskProblem: String? { disk.problem(node.clock.now) }
 
@@ -257,6 +261,7 @@ public final class Cluster {
         guard groups[0].appliedIndex != followedIndex else { return }
         (followedIndex, isSplitting) = (groups[0].appliedIndex, !membership.groups.isEmpty)
         replicas.followMembership()
+        knownGroups.update(router)
     }
 
     private func regroupIfNeeded() {
@@ -413,7 +418,9 @@ public final class Cluster {
         replicas.tick()
         fenceKeeper.tick()
         fence.watch()
-        router.answers.tick()
+        knownGroups.update(router)
+        router.tick()
+        localGroup.timeWaits.advance(in: localGroup)
         readiness.tick()
         // Calls within the process have no connection from which they could be sent away.
         if fence.isClosed { for service in services { service.drain() } }

@@ -1,8 +1,10 @@
 import RaftoralBase
+import RaftoralRouter
 import RaftoralTransport
 
 /// Whether this node is fit to serve: each of its groups has a leader, and the node keeps confirming by linearizable reads
 /// that its state is as new as everything acknowledged anywhere. A node that stays unfit sends its clients away.
+/// Among several groups it is enough that the node can serve its own workflow group, or forward to another one.
 ///
 /// Checks the groups on every tick, and retries reads that got no answer. Timeouts are counted in ticks, because a blocked
 /// event loop says nothing about the health of peers and disks.
@@ -11,6 +13,8 @@ final class Readiness {
         /// A read was confirmed, and the group has neither stalled nor been without a leader for long since.
         var isCaughtUp = false
         var isProbing = false
+        /// The node has caught up since its start, or has waited in vain for a leader.
+        var hasStarted = false
         var ticksSinceConfirmation: UInt64 = 0
         var leaderlessTicks: UInt64 = 0
         /// For which the state store has kept the group from taking commands.
@@ -21,6 +25,8 @@ final class Readiness {
     private let groups: [RaftGroup]
     private let disk: DiskMonitor
     private let reconciler: MembershipReconciler
+    private let local: LocalGroup
+    private let router: Router
     private let server: GRPCServer
     private let fence: Fence
     private var states = FlatMap<GroupID, GroupState>()
@@ -34,19 +40,20 @@ final class Readiness {
     var onChange: () -> Void = {}
 
     init(
-        node: NodeContext, groups: [RaftGroup], disk: DiskMonitor, reconciler: MembershipReconciler, server: GRPCServer,
+        _ local: LocalGroup, groups: [RaftGroup], disk: DiskMonitor, reconciler: MembershipReconciler, router: Router,
         fence: Fence
     ) {
         self.fence = fence
-        self.node = node
-        self.groups = groups
+        (self.local, node) = (local, local.node)
+        self.groups = groups.filter { $0.id != .spare }
         self.disk = disk
         self.reconciler = reconciler
-        self.server = server
+        (self.router, server) = (router, router.server)
     }
 
     /// Empty: ready. In plain words what is missing.
     var reasons: [String] {
+        if router.isAmongGroups, servesAnyGroup { return [] }
         let others = reasonsBesideFence
         // Whatever else is wrong is the likelier cause of a missing lease.
         guard others.isEmpty || fence.isStopped, let problem = fence.problem else { return others }
@@ -61,13 +68,38 @@ final class Readiness {
         if let former = reconciler.replacements.awaitedPredecessor {
             reasons.append("the node has not replaced node \(former) yet")
         }
-        if isLeftBehind || write.ticks >= stalledTicks, let problem = disk.problem(node.clock.now) {
-            reasons.append(problem)
+        if let diskProblem { reasons.append(diskProblem) }
+        if router.isAmongGroups, !local.servesOwnGroup, !router.reachesOtherGroup {
+            reasons.append("the node serves no workflow group, and reaches none")
         }
         return reasons.isEmpty ? services.compactMap(\.unreadyReason) : reasons
     }
 
     var isReady: Bool { reasons.isEmpty }
+
+    /// Why other replicas should get the calls for this node's workflow group; nil when it is fit for them.
+    var obstacleToOwnGroup: String? {
+        guard local.servesOwnGroup else { return "node \(node.id) serves no workflow group" }
+        return fence.isStopped ? fence.problem : reason(local.raft) ?? diskProblem ?? fence.problem
+    }
+
+    private var servesAnyGroup: Bool {
+        let servesOwn = local.servesOwnGroup
+        guard !servesOwn || local.membership.hasSeveralGroups else { return false }
+        // A node that cannot write would forward by an ever older map.
+        guard node.phase == .running, !reconciler.isRemoved, reconciler.replacements.awaitedPredecessor == nil,
+            diskProblem == nil, !fence.isStopped
+        else { return false }
+        // Whoever restarts one node after the other waits for readiness, and must not take a group's majority.
+        guard states[.membership]?.hasStarted == true, !servesOwn || states[local.id]?.hasStarted == true else {
+            return false
+        }
+        return obstacleToOwnGroup == nil || router.reachesOtherGroup
+    }
+
+    private var diskProblem: String? {
+        isLeftBehind || write.ticks >= stalledTicks ? disk.problem(node.clock.now) : nil
+    }
 
     /// The node has its leaders and a healthy disk, and lacks only their entries.
     var isCatchingUp: Bool {
@@ -116,6 +148,9 @@ final class Readiness {
             || state.ticksSinceConfirmation >= probeTicks + stalledTicks
         {
             state.isCaughtUp = false
+        }
+        if state.isCaughtUp || state.leaderlessTicks > 4 * UInt64(node.limits.raft.electionTicks) {
+            state.hasStarted = true
         }
         let isDue = !state.isCaughtUp || state.ticksSinceConfirmation >= probeTicks
         if isDue, !state.isProbing, group.leader != .none {

@@ -60,6 +60,8 @@ package final class Workflows: GroupService {
             call.respond(dispatcher.pollers(detailing: name.isEmpty ? nil : engine.namespaces[name]?.number))
         }
         router.hasNamespace = { [machine] in machine.engine.namespaces[$0] != nil }
+        router.standingOfName = { [machine] in machine.engine.namespaces.standing(of: $0) }
+        router.standingOfNumber = { [machine] in machine.engine.namespaces.standing(of: $0) }
         router.admission.tenants.callsPerSecond = { [weak weakTarget] in
             weakTarget?.object.engine.namespaces[$0]?.callsPerSecondMax
         }

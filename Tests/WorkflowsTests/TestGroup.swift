@@ -224,6 +224,12 @@ final class TestGroup: Group {
 
     func isMember(_ node: NodeID) -> Bool { members.contains(node) }
     func failureTime(of member: NodeID) -> Nanoseconds { 0 }
+    var newestMilliseconds: Int64 { machine.newestMilliseconds }
+
+    func reach(_ milliseconds: Int64, completion: @escaping (Result<Void, CommandError>) -> Void) {
+        completion(milliseconds <= newestMilliseconds ? .success(()) : .failure(.notConfirmed("no entry is so late")))
+    }
+
     func readBarrier(completion: @escaping (Result<Void, CommandError>) -> Void) { completion(.success(())) }
 
     func propose(

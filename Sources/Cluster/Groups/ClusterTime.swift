@@ -7,13 +7,13 @@ final class ClusterTime {
     private let node: NodeContext
     private let groups: [RaftGroup]
     private let peers: PeerTable
-    private var clock: ClusterClock
+    private(set) var clock: ClusterClock
 
-    init(node: NodeContext, groups: [RaftGroup], peers: PeerTable) {
+    init(node: NodeContext, groups: [RaftGroup], peers: PeerTable, clock: ClusterClock? = nil) {
         self.node = node
         self.groups = groups
         self.peers = peers
-        clock = ClusterClock(slewPartsPerMillionMax: node.limits.node.clockSlewPartsPerMillionMax)
+        self.clock = clock ?? ClusterClock(slewPartsPerMillionMax: node.limits.node.clockSlewPartsPerMillionMax)
     }
 
     /// Unix milliseconds for what this node takes into the group's log now. Of meaning on the group's leader only.
@@ -35,9 +35,23 @@ final class ClusterTime {
         return time
     }
 
+    /// The group's time, also on a follower.
+    func estimatedMilliseconds(for group: RaftGroup) -> Int64 {
+        if group.isLeader { return stampMilliseconds(for: group) }
+        return abs(clock.told(at: node.clock.continuousNow, wall: node.clock.wallMilliseconds))
+    }
+
+    /// Makes the next entries of a leader at least so late.
+    func raise(to milliseconds: Int64, for group: RaftGroup) {
+        guard group.isLeader else { return }
+        _ = clock.lead(
+            at: node.clock.continuousNow, wall: node.clock.wallMilliseconds, newest: milliseconds,
+            voters: group.configuration.voters)
+    }
+
     /// The time that goes with a message; 0: none.
     func advertisedMilliseconds(with message: Message, of group: GroupID) -> Int64 {
-        guard group == .firstWorkflows else { return 0 }
+        guard group != .membership else { return 0 }
         switch message.kind {
         case .heartbeat, .voteResponse, .preVoteResponse:
             return clock.told(at: node.clock.continuousNow, wall: node.clock.wallMilliseconds)
@@ -48,7 +62,7 @@ final class ClusterTime {
     func recordTime(_ told: Int64, of peer: NodeID) {
         guard told != 0, peers.isMember(peer) else { return }
         // A leader that knows the time does not take it from others.
-        if clock.isKnown, groups[.firstWorkflows]?.isLeader == true { return }
+        if clock.isKnown, groups[1].isLeader { return }
         clock.heard(told, from: peer, at: node.clock.continuousNow)
     }
 }

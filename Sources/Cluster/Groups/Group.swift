@@ -15,6 +15,8 @@ package protocol Group: AnyObject {
     /// The cluster's time in Unix milliseconds, for what is proposed now. Meaningful on the leader only.
     var milliseconds: Int64 { get }
     var appliedIndex: LogIndex { get }
+    /// The newest time in the log, as far as this node has it.
+    var newestMilliseconds: Int64 { get }
     /// The highest level that all members of the cluster know.
     var protocolLevel: UInt32 { get }
     /// False while a full disk or the fence keeps commands out.
@@ -47,6 +49,8 @@ package protocol Group: AnyObject {
     func amendProposals(_ amend: (_ proposal: AnyObject, _ byteCount: Int) -> [UInt8]?)
     /// Calls back once this node's state is at least as new as everything acknowledged anywhere before this call.
     func readBarrier(completion: @escaping (Result<Void, CommandError>) -> Void)
+    /// Calls back once this node has applied an entry that is at least so late. It proposes one if necessary.
+    func reach(_ milliseconds: Int64, completion: @escaping (Result<Void, CommandError>) -> Void)
     /// Runs `query` on another thread, once the store has everything up to `index`.
     /// - Parameter cancellation: nil for a short query. A long one never delays those, and ends when this is set.
     func readStore<Output: Sendable>(

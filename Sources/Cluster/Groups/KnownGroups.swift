@@ -7,14 +7,23 @@ final class KnownGroups: GroupDirectory {
     private let local: LocalGroup
     private let membershipGroup: RaftGroup
     private let peers: PeerTable
-    weak var readiness: Readiness?
+    private weak var readiness: Readiness?
     private var cachedIndex: LogIndex?
     private var cachedReplicas = FlatMap<GroupID, [Replica]>()
-    private var hasOtherNodes = false
     private(set) var groups: [GroupID] = []
 
     init(_ local: LocalGroup, membershipGroup: RaftGroup, peers: PeerTable) {
         (self.local, self.membershipGroup, self.peers) = (local, membershipGroup, peers)
+    }
+
+    func serve(_ router: Router, _ readiness: Readiness) {
+        self.readiness = readiness
+        let bugs = local.node.configuration.injectedBugs
+        router.bugs.readsMovedRuns = bugs.contains(.readsMovedRuns)
+        router.bugs.skipsTimeOfRequests = bugs.contains(.skipsTimeOfRequests)
+        router.bugs.skipsTimeOfAnswers = bugs.contains(.skipsTimeOfAnswers)
+        router.serveGroups(by: self)
+        update(router)
     }
 
     /// Call it when the membership may have changed.
@@ -22,11 +31,11 @@ final class KnownGroups: GroupDirectory {
         if cachedIndex != membershipGroup.appliedIndex {
             let state = peers.membership.state
             (cachedIndex, cachedReplicas, groups) = (membershipGroup.appliedIndex, FlatMap(), state.workflowGroups)
-            hasOtherNodes =
-                state.hasSeveralGroups || state.members.contains { state.group(ofNode: $0.nodeID) != .firstWorkflows }
         }
         // This node's group may be ahead of its membership.
-        if !router.isAmongGroups, hasOtherNodes || ownGroup != .firstWorkflows || local.raft.machine.split != nil {
+        if !router.isAmongGroups,
+            !peers.membership.isUndivided || local.id != .firstWorkflows || local.raft.machine.split != nil
+        {
             router.isAmongGroups = true
         }
     }

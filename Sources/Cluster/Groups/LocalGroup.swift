@@ -11,6 +11,7 @@ final class LocalGroup: Group, RoutedGroup {
     private let disk: DiskMonitor
     private let time: ClusterTime
     let store: GroupStore?
+    let timeWaits: TimeWaits
     /// The membership has none.
     var fence: Fence?
     /// The membership has none.
@@ -31,6 +32,7 @@ final class LocalGroup: Group, RoutedGroup {
         self.disk = disk
         self.time = time
         self.store = store
+        timeWaits = TimeWaits(node: node, time: time)
     }
 
     var id: GroupID { raft.id }
@@ -41,6 +43,7 @@ final class LocalGroup: Group, RoutedGroup {
     var leadingSince: Nanoseconds { raft.leadingSince }
     var milliseconds: Int64 { time.stampMilliseconds(for: raft) }
     var appliedIndex: LogIndex { raft.appliedIndex }
+    var newestMilliseconds: Int64 { max(raft.newestMilliseconds, raft.machine.newestMilliseconds) }
     var protocolLevel: UInt32 { peers.membership.state.protocolLevel }
     /// Whether calls may be answered from this replica. One that has missed a committed split still has namespaces that are gone.
     var servesOwnGroup: Bool {
@@ -163,6 +166,10 @@ final class LocalGroup: Group, RoutedGroup {
         }
         raft.reads.add(expires: deadline, completion: completion)
         node.requestTurn()
+    }
+
+    func reach(_ milliseconds: Int64, completion: @escaping CallerAnswer.Completion) {
+        timeWaits.add(milliseconds, in: self, completion: completion)
     }
 
     func readStore<Output: Sendable>(

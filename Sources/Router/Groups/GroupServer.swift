@@ -100,7 +100,8 @@ final class GroupServer {
         (answer.leaderNodeID, answer.isFit) = (directory.leader, directory.obstacle == nil)
         guard answer.detour == .noDetour else { return answer }
         // Reads bypass `apply`, and a read of the store may see rows vanish. So the group must still be the owner at their end.
-        if method.isRead || answer.hasCode(.notFound), !router.bugs.readsMovedRuns,
+        // A wait that has found its run answers with what names that run in the next group.
+        if method.isRead && !answer.forbidsRepetition || answer.hasCode(.notFound), !router.bugs.readsMovedRuns,
             let detour = detour(for: router.standing(of: call.routing.target))
         {
             answer.replace(with: .moved)

@@ -44,7 +44,7 @@ final class TypedRequest<Request: MethodRequest>: RoutedRequest {
     var target: GroupTarget {
         // Temporal's API also finds a namespace by its id, which only group 1 knows of all.
         let isByID =
-            request.requestedNamespace.isEmpty && route.method.namespace != .existing
+            request.requestedNamespace.isEmpty && route.method.namespace == .named
             && route.method.path.hasPrefix("/temporal.")
         return route.method.group == .first || isByID ? .group(.firstWorkflows) : .namespace(request.namespaceName)
     }

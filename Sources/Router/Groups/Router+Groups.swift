@@ -36,14 +36,15 @@ extension Router {
     /// is as late as the newest one of the other side, so all entries up to any time are a consistent cut.
     ///
     /// After `UNAVAILABLE` or `DEADLINE_EXCEEDED` the call may have acted. Returns what cancels it.
+    /// - Parameter keepsTime: false for a call that comes from outside, and has nothing to do with this node's group.
     @discardableResult
     package func callGroup<Request: MethodRequest>(
-        _ target: GroupTarget, _ request: Request, timeout: Nanoseconds?,
+        _ target: GroupTarget, _ request: Request, timeout: Nanoseconds?, keepsTime: Bool = true,
         completion: @escaping (Result<Request.Answer, GRPCStatus>) -> Void
     ) -> () -> Void {
         var routing = CallRouting(target)
         routing.isForLeader = true
-        if let directory = groups?.directory, directory.ownGroup != nil {
+        if keepsTime, let directory = groups?.directory, directory.ownGroup != nil {
             routing.logMilliseconds = max(1, directory.newestMilliseconds)
         }
         return call(request, by: routing, trace: nil, timeout: timeout, completion: completion)

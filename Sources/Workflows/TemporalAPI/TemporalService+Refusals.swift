@@ -1,6 +1,7 @@
 import RaftoralBase
 import RaftoralEngine
 import RaftoralEngineMessages
+import RaftoralMessages
 import RaftoralProtobuf
 import RaftoralRouter
 import RaftoralTemporalMessages
@@ -24,10 +25,13 @@ extension TemporalService {
     func failWorkflowTask(_ call: any ServiceCall, _ refusal: RequestRefusal, completion: [UInt8], _ router: Router) {
         var request = Temporal.RespondWorkflowTaskFailedRequest(refusal, completion: completion)
         guard request.namespace.isEmpty else { return failWorkflowTask(call, refusal, request, router) }
-        findNamespace(ofTask: request.taskToken, RefusedCall(call, refusal.status)) { name in
+        let (unnamed, search) = (request, RefusedCall(call, refusal.status))
+        let proceed = { (name: String?) in
             request.namespace = name ?? ""
             failWorkflowTask(call, refusal, request, router)
         }
+        guard router.isAmongGroups else { return findNamespace(ofTask: unnamed.taskToken, search, proceed) }
+        router.findNamespace(of: unnamed, for: search, proceed)
     }
 
     private func failWorkflowTask(
@@ -35,13 +39,26 @@ extension TemporalService {
         _ router: Router
     ) {
         guard router.allows(call, in: request.namespace) else { return call.fail(refusal.status) }
+        guard router.isAmongGroups else { return failFirstAttempt(RefusedCall(call, refusal.status), request) }
+        let passed = FailRefusedTaskRequest(namespace: request.namespaceName, request: request.encoded())
+        let timeout = Nanoseconds.milliseconds(node.limits.node.proposalTimeoutMilliseconds)
+        router.call(passed, timeout: timeout) { _ in call.fail(refusal.status) }
+    }
+
+    func failRefusedTask(_ call: any ServiceCall, _ passed: FailRefusedTaskRequest) {
+        guard let request = try? Temporal.RespondWorkflowTaskFailedRequest(decoding: passed.request) else {
+            return call.fail(.invalidArgument, "the request has no failure of a workflow task")
+        }
+        failFirstAttempt(call, request)
+    }
+
+    private func failFirstAttempt(_ call: any ServiceCall, _ request: Temporal.RespondWorkflowTaskFailedRequest) {
         let service = Self(workflows: workflows, namespace: request.namespaceName)
-        let call = RefusedCall(call, refusal.status)
-        guard let token = try? TaskToken(decoding: request.taskToken) else { return call.fail(refusal.status) }
+        guard let token = try? TaskToken(decoding: request.taskToken) else { return call.respond([]) }
         workflows.read(for: call) { _ in
             runs.find(.index(token.run), in: service.namespace, for: call) { run in
                 // A worker that does the same again is left to its timeout, which grows.
-                guard run.workflowTask.pending?.attempt == 1 else { return call.fail(refusal.status) }
+                guard run.workflowTask.pending?.attempt == 1 else { return call.respond([]) }
                 service.respondWorkflowTaskFailed(call, request)
             }
         }

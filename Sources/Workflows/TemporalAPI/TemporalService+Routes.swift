@@ -32,6 +32,7 @@ extension TemporalService {
         serve(report: Self.respondWorkflowTaskCompleted, on: router).refuse = { [unowned router] in
             failWorkflowTask($0, $1, completion: $2, router)
         }
+        router.serve(failRefusedTask)
         registerPolls(on: router)
         router.rewriteTexts = { PublicCall.checks[$0]?.replacingNUL(in: $1) }
         for call in PublicCall.all {
@@ -81,6 +82,7 @@ extension Route where Request: TaskReport {
     package func findingNamespace(by find: @escaping ([UInt8], any ServiceCall, @escaping (String?) -> Void) -> Void)
         -> Route
     {
+        setNamespace = { $0.namespace = $1 }
         addNamespace = { call, request, proceed in
             find(request.taskToken, call) { name in
                 var named = request

@@ -52,20 +52,35 @@ extension TemporalService {
         guard let token = try? TaskToken(decoding: bytes) else {
             guard let foreign = TemporalToken(bytes) else { return body(nil) }
             return workflows.read(for: call) { _ in
-                runs.lookUp(.workflow(id: foreign.workflowID, runID: foreign.runID), in: defaultNamespace, for: call) {
-                    _ in
+                fetch(.workflow(id: foreign.workflowID, runID: foreign.runID), for: call) {
                     body(engine.cache[RunName.runID(UTF8Key(foreign.runID))]?.namespaceName)
                 }
             }
         }
         guard token.run > 0 else { return findNamespace(number: .init(exactly: token.workflowHash), call, body) }
-        if let run = engine.cache[token.run] { return body(run.namespaceName) }
+        if let run = engine.cache[token.run] { return body(namespaceName(of: run, token)) }
         workflows.read(for: call) { _ in
-            // A lookup brings the run into the cache, whichever namespace it has.
-            runs.lookUp(.index(token.run), in: defaultNamespace, for: call) { _ in
-                body(engine.cache[token.run]?.namespaceName)
+            fetch(.index(token.run), for: call) {
+                body(engine.cache[token.run].flatMap { namespaceName(of: $0, token) })
             }
         }
+    }
+
+    /// A lookup in any namespace of this group brings the run into the cache, whichever namespace it has.
+    private func fetch(_ name: Runs.Name, for call: any ServiceCall, _ body: @escaping () -> Void) {
+        guard let owned = engine.namespaces[defaultNamespace] ?? engine.namespaces.all.first else { return body() }
+        runs.lookUp(name, in: owned.name, for: call) { _ in body() }
+    }
+
+    /// Another group has another run at the token's index. The tokens of release 0.2.0 have no hash, but name an open task.
+    private func namespaceName(of run: Execution, _ token: TaskToken) -> String? {
+        guard workflows.router?.isAmongGroups == true else { return run.namespaceName }
+        let isMeant =
+            token.workflowHash != 0
+            ? run.workflowHash == token.workflowHash
+            : run.workflowTask.pending.map { run.token(of: $0) } == token
+                || run.activities.element(ofEvent: token.scheduledEventID).map { run.token(of: $0) } == token
+        return isMeant && run.namespace?.isDeleted == false ? run.namespaceName : nil
     }
 
     package func findNamespace(number: Namespace.Number?, _ call: any ServiceCall, _ body: @escaping (String?) -> Void)
